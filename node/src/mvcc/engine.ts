@@ -1,14 +1,13 @@
 /**
- * The ordered key-value engine under the state: what the state machine needs from a disk, and no
- * more. Synchronous: the writing side lives in the writer thread, where waiting is the point.
+ * The ordered key-value engine under the MVCC store, like etcd's `backend`. RocksDB implements it
+ * (storage/engine/), and so does an in-memory fake. The calls are synchronous, because writes
+ * happen in the writer thread, which may block.
  *
- * After a crash it holds everything that was synced and, of the later writes, those up to some
- * moment: never a write without all writes before it.
+ * After a crash, the engine has every synced write and a prefix of the later writes.
  *
- * Every method may throw StorageError: CORRUPT when bytes are not what was written (never wrong
- * data instead), DISK_FULL or IO when the system rejected. After a failed write the process must
- * crash; nothing may be retried. Keys and bounds have at least one byte: RocksDB as shipped ends
- * the process when it compares an empty one.
+ * Every method may throw a StorageError: CORRUPT if it reads damaged data (it never returns wrong
+ * data), DISK_FULL or IO if a system call fails. After a failed write the process must crash, and
+ * must not retry. Keys and bounds must not be empty: RocksDB aborts when it compares an empty key.
  */
 
 export interface EngineRow {
@@ -25,22 +24,22 @@ export interface EngineRange {
   readonly reverse?: boolean;
   /** false: rows have empty values, which costs less. Default true. */
   readonly values?: boolean;
-  /** true: what is read is likely to be read again, keep it in the cache. Default false. */
+  /** Whether to keep the blocks that are read in the block cache. Default false. */
   readonly cached?: boolean;
-  /** `next` also stops when it has passed so many bytes. Default 1 MiB. */
+  /** `next` also stops after this many bytes. Default 1 MiB. */
   readonly batchBytesMax?: number;
 }
 
-/** A walk over the engine as it was when the walk was opened; later writes are not seen. */
+/** Iterates over the engine as it was when the iterator was opened. */
 export interface EngineIterator {
-  /** The next rows, at least one unless the range is at its end; then none. */
+  /** Returns 1 to `rowsMax` rows, or no rows at the end of the range. */
   next(rowsMax: number): readonly EngineRow[];
   /**
-   * Goes on at the first key of the range at or after `target`; in a reversed walk, whose target
-   * must lie in the range, at or before it.
+   * Continues at the first key at or after `target`. A reverse iterator continues at or before
+   * `target`, which must be in its range.
    */
   seek(target: Uint8Array): void;
-  /** Must be called: an open walk keeps old data alive. May be called twice. */
+  /** Must be called, because an open iterator keeps old data on disk. Idempotent. */
   close(): void;
 }
 
@@ -49,8 +48,8 @@ export interface EngineBatch {
   put(key: Uint8Array, value: Uint8Array): void;
   delete(key: Uint8Array): void;
   /**
-   * Adds one to a row of its own, without reading it. The row holds 64 bits, little-endian, and
-   * counts the batches that arrived: a copy of the number can't show that one of them is missing.
+   * Adds one to a counter (64 bits, little-endian) without reading it. Unlike a put of the total,
+   * this reveals an earlier batch that was lost.
    */
   increment(key: Uint8Array): void;
   /** Puts, deletes and increments so far. */
@@ -68,33 +67,33 @@ export interface Engine {
   /** The directory, for error messages. */
   readonly path: string;
   /**
-   * One consistent read of many keys; undefined where absent.
-   * @param msMax when the disk is so slow that this time has passed, only the rows of the first
-   * keys are given, one at least
+   * Reads many keys from one consistent view. The result has undefined for a missing key.
+   * @param msMax time limit in ms. When it is reached, the result covers only the first keys, but
+   *   at least one.
    */
   getMany(keys: readonly Uint8Array[], msMax?: number): readonly (Uint8Array | undefined)[];
   iterate(range: EngineRange): EngineIterator;
   /** An empty batch of this engine. */
   createBatch(): EngineBatch;
-  /** Writes all or nothing and leaves the batch empty, ready for use again. */
+  /** Writes the batch atomically and clears it for reuse. */
   write(batch: EngineBatch, options: WriteOptions): void;
   /**
-   * Removes all rows from `start` to before `end` in one step of its own, which is not synced. It
-   * costs the same for any number of rows, but until files are merged each read looks past it.
+   * Deletes [start, end) with one range tombstone, which isn't synced. The cost doesn't depend on
+   * the number of rows, but reads have to skip the tombstone until the files are merged.
    */
   deleteRange(start: Uint8Array, end: Uint8Array): void;
   /**
-   * Syncs what was written while the caller continues to write, so that a synced write soon after
-   * has little to wait for. It promises nothing: only a synced write makes the state durable.
+   * Syncs earlier writes in the background, so that the next synced write is fast. Only a synced
+   * write guarantees durability.
    * @param done called once; after an error the process must crash, as after a failed write
    */
   writeBack(done: (error: unknown) => void): void;
   /**
-   * Moves what is in memory to table files. Only there do deletes free disk space, when files are
-   * merged. Costs as much as filling the write buffer.
+   * Flushes the memtables to table files, so that deletes can free disk space. Costs as much as
+   * filling the write buffer.
    */
   flush(): void;
-  /** Rough size on disk; cheap. */
+  /** Estimated size on disk, in bytes. Cheap. */
   approximateBytes(): number;
   /** Nothing may be called afterwards. What was not synced may still be lost. */
   close(): Promise<void>;

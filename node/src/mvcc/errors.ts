@@ -1,65 +1,39 @@
 /**
- * The errors of the storage layer. Each names the file and says what an operator can do about it;
- * none of them may be caught and dropped: after one of them this process must not go on writing.
+ * The errors of the MVCC store and the storage layer. Each message names the file and what an
+ * operator can do. Never catch and ignore one: the process must not keep writing afterwards.
  */
 import { DecodeError, NewerVersionError } from "../codec/index.ts";
 import { RAFT_GROUP } from "../raft/index.ts";
 
-/**
- * Reading what the state store wrote. A row that does not decode is corruption of this replica's
- * disk: it is told with the directory and the key, and never becomes wrong data or a default.
- */
-const KEY_BYTES_SHOWN = 64;
 
-/** Hexadecimal digits of a stored key: keys may be any bytes, and logs must stay readable. */
-export function showKey(key: Uint8Array): string {
-  const shown = Buffer.from(key.subarray(0, KEY_BYTES_SHOWN)).toString("hex");
-  return key.length > KEY_BYTES_SHOWN ? `${shown}…` : shown;
-}
 
-/**
- * Runs a decoder on the row at `key`.
- * @throws StorageError CORRUPT, naming the directory and the key, when it rejects; NEWER_VERSION
- */
-export function decodeRow<T>(
-  place: { readonly path: string; readonly key: Uint8Array },
-  value: Uint8Array,
-  decode: (bytes: Uint8Array) => T,
-): T {
-  try {
-    return decode(value);
-  } catch (cause) {
-    if (cause instanceof NewerVersionError) throw newerVersion(place.path, cause);
-    if (!(cause instanceof DecodeError)) throw cause;
-    throw corrupt(place.path, `row ${showKey(place.key)} does not decode: ${cause.message}`, cause);
-  }
-}
 
-/** What went wrong, for the composition root's exit code and log line. */
+/** Determines the exit code of the process and its last log line. */
 export type StorageErrorCode =
-  /** Bytes on the disk are not what was written; the message names file and offset. */
+  /** Data on disk is damaged. The message names the file and, if known, the offset. */
   | "CORRUPT"
   /** ENOSPC or EDQUOT. */
   | "DISK_FULL"
   /** Any other failure of a system call. */
   | "IO"
-  /** A read came when the state was closed already: nothing is wrong with it. */
+  /** A read arrived after the state was closed. The data is fine. */
   | "CLOSED"
   /** Another process works on the same data directory. */
   | "LOCKED"
-  /** The directory holds files that are not ours. */
+  /** The directory contains files that KVCluster didn't write. */
   | "FOREIGN_DIRECTORY"
   /** The data belongs to another node or cluster than the configuration says. */
   | "WRONG_IDENTITY"
-  /** Written by a version of this program that is too old for this one to read. */
+  /** The data's format is too old for this version. */
   | "UNSUPPORTED_FORMAT"
-  /** Written by a newer version of this program. The data is whole and must stay as it is. */
+  /** A newer version wrote the data. It is intact and must not be changed. */
   | "NEWER_VERSION"
   /** The data directory has nothing to salvage. */
   | "NO_DATA"
   /** Bootstrap or join of a directory that already has an identity. */
   | "ALREADY_BOOTSTRAPPED";
 
+/** A failure to read or write the data directory. */
 export class StorageError extends Error {
   override readonly name = "StorageError";
   readonly code: StorageErrorCode;
@@ -71,7 +45,10 @@ export class StorageError extends Error {
 
 const ADVICE = "this replica must not serve: remove it from the cluster and let it join again";
 
-/** A CORRUPT error, worded the same everywhere. @param where file, and offset where one is known */
+/**
+ * Creates a CORRUPT error.
+ * @param where the file, and the offset if it is known
+ */
 export function corrupt(where: string, what: string, cause?: unknown): StorageError {
   return new StorageError(
     "CORRUPT",
@@ -88,14 +65,15 @@ export function withAdvice(error: unknown, advice: string): unknown {
 }
 
 /**
- * A NEWER_VERSION error, worded the same everywhere. @param where file or log entry
- * @param cause its message says which version is needed
+ * Creates a NEWER_VERSION error.
+ * @param where the file or log entry
+ * @param cause names the version that is needed
  */
 export function newerVersion(where: string, cause: NewerVersionError): StorageError {
   return new StorageError("NEWER_VERSION", `${where} ${cause.message}`, { cause });
 }
 
-/** Names of a file and of its format, and the format's version found there and known here. */
+/** A file, the name of its format, the version in the file, and the supported version. */
 export interface UnknownFormat {
   readonly path: string;
   readonly what: string;
@@ -103,7 +81,7 @@ export interface UnknownFormat {
   readonly known: number;
 }
 
-/** NEWER_VERSION or UNSUPPORTED_FORMAT: a format from the future is no reason to discard data. */
+/** Returns NEWER_VERSION or UNSUPPORTED_FORMAT. A newer format is no reason to discard data. */
 export function unknownFormat({ path, what, found, known }: UnknownFormat): StorageError {
   if (found > known) return newerVersion(path, new NewerVersionError(what, found, known));
   const message =
@@ -141,19 +119,48 @@ export function ioError(attempted: string, cause: unknown): StorageError {
   return new StorageError("IO", `could not ${attempted}: ${detail}`, { cause });
 }
 
-/** Errors cross the thread boundary as plain values. */
+/** A StorageError as a plain value, which can be sent to another thread. */
 export interface ErrorMessage {
   readonly code: StorageErrorCode;
   readonly message: string;
   readonly stack: string;
 }
 
+/** Serializes an error. Anything but a StorageError gets the code IO. */
 export function toErrorMessage(error: unknown): ErrorMessage {
   const stack = error instanceof Error ? (error.stack ?? "") : "";
   if (error instanceof StorageError) return { code: error.code, message: error.message, stack };
   return { code: "IO", message: error instanceof Error ? error.message : String(error), stack };
 }
 
+/** Restores an error that `toErrorMessage` serialized. */
 export function fromErrorMessage(message: ErrorMessage): StorageError {
   return new StorageError(message.code, message.message, { cause: new Error(message.stack) });
+}
+
+const KEY_BYTES_SHOWN = 64;
+
+/** Formats a stored key in hexadecimal, because keys may contain any bytes. */
+export function showKey(key: Uint8Array): string {
+  const shown = Buffer.from(key.subarray(0, KEY_BYTES_SHOWN)).toString("hex");
+  return key.length > KEY_BYTES_SHOWN ? `${shown}…` : shown;
+}
+
+/**
+ * Decodes a stored row. A row that can't be decoded is corruption, and is never replaced by a
+ * default.
+ * @throws StorageError CORRUPT with the directory and the key; NEWER_VERSION
+ */
+export function decodeRow<T>(
+  place: { readonly path: string; readonly key: Uint8Array },
+  value: Uint8Array,
+  decode: (bytes: Uint8Array) => T,
+): T {
+  try {
+    return decode(value);
+  } catch (cause) {
+    if (cause instanceof NewerVersionError) throw newerVersion(place.path, cause);
+    if (!(cause instanceof DecodeError)) throw cause;
+    throw corrupt(place.path, `row ${showKey(place.key)} does not decode: ${cause.message}`, cause);
+  }
 }

@@ -1,4 +1,8 @@
-/** Exports of the replicated state on disk. */
+/**
+ * The multi-version store, like etcd's server/storage/mvcc. `StateMachine` applies committed
+ * entries (the rules are in kv/apply/), write/ stores their effects, read/ serves reads at any
+ * revision, history/ keeps and compacts old versions, and snapshot/ exports and imports the state.
+ */
 
 export type {
   Engine,

@@ -1,18 +1,17 @@
 /**
- * The meta data of the state: stats, configuration and hash checkpoints, each a row of its own
- * that is written in the same batch as the data it describes. Never a source of defaults: a row
- * that cannot be read is corruption.
+ * The metadata rows of the state, like etcd's `meta` bucket. Each is written in the same batch as
+ * the data that it describes. A row that can't be decoded is corruption.
  *
- *   "s"        version (1), applied index, applied term, revision, compact revision, retained
- *              revision, removed revision, keys, batches, lease clock (u64 each), hash u32
- *   "n"        batches, counted by the engine: 64 bits, little-endian
- *   "c"        version (1), configuration index u64, configuration as in its log entry
- *   "e"        sizes of the segments of the history (history-sizes.ts)
- *   "f"        cluster settings, see kv/cluster-settings.ts; absent before their first change. Then
- *              the re-encryption (kv/reencryption.ts), if one has begun
- *   "t"        version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
- *              record and of the next one (u64 each); absent before the first one
- *   "h" slot   version (1), index u64, hash u32
+ *   "s"       version (1), applied index, applied term, revision, compact revision, retained
+ *             revision, removed revision, keys, batches, lease clock (u64 each), hash u32
+ *   "n"       batches, counted by the engine: 64 bits, little-endian
+ *   "c"       version (1), configuration index u64, configuration as in its log entry
+ *   "e"       sizes of the history segments (history/segments.ts)
+ *   "f"       cluster settings (kv/cluster-settings.ts), absent before their first change; then
+ *             the re-encryption (kv/reencryption.ts), if one has started
+ *   "t"       version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
+ *             record and of the next one (u64 each); absent before the first one
+ *   "h" slot  version (1), index u64, hash u32
  */
 import { ByteReader, ByteWriter, DecodeError } from "../codec/index.ts";
 import {
@@ -37,69 +36,12 @@ import type { StateSummary } from "../replica/index.ts";
 import type { Engine } from "./engine.ts";
 import { corrupt, decodeRow } from "./errors.ts";
 
-/**
- * The state hashes of this replica at fixed indexes, for comparison with the leader's through the
- * log. Every replica notes its hash at the same indexes; an index it does not remember (too old, or
- * before its snapshot) has no verdict, and never a guess.
- */
-export class HashCheckpoints {
-  readonly #hashes = new Map<number, number>();
-  #latest: HashCheckpoint | null = null;
-
-  /** Reads what was noted before a restart. @throws StorageError CORRUPT */
-  static load(engine: Engine): HashCheckpoints {
-    const checkpoints = new HashCheckpoints();
-    const rows = engine.iterate(CHECKPOINT_RANGE);
-    try {
-      for (const { key, value } of rows.next(HASH_CHECKPOINTS_MAX)) {
-        const checkpoint = decodeRow({ path: engine.path, key }, value, decodeCheckpoint);
-        checkpoints.#remember(checkpoint);
-      }
-    } finally {
-      rows.close();
-    }
-    return checkpoints;
-  }
-
-  /** The newest checkpoint; null before the first. */
-  get latest(): HashCheckpoint | null {
-    return this.#latest;
-  }
-
-  /** The hash after entry `index`; undefined when it is not remembered. */
-  hashAt(index: number): number | undefined {
-    return this.#hashes.get(index);
-  }
-
-  /** Notes the hash after `index` when it is a checkpoint. @returns the row to write, or null */
-  maybeNote(
-    index: LogIndex,
-    hash: number,
-  ): { readonly key: Uint8Array; readonly value: Uint8Array } | null {
-    if (index % HASH_CHECKPOINT_ENTRIES !== 0) return null;
-    const checkpoint = { index: toLogIndex(index), hash };
-    this.#remember(checkpoint);
-    this.#hashes.delete(index - HASH_CHECKPOINT_ENTRIES * HASH_CHECKPOINTS_MAX);
-    return { key: checkpointKey(index), value: encodeCheckpoint(checkpoint) };
-  }
-
-  /** A checkpoint lies after `appliedIndex` only when rows of two states were mixed. */
-  assertNotAfter(appliedIndex: LogIndex, path: string): void {
-    if (this.#latest === null || this.#latest.index <= appliedIndex) return;
-    throw corrupt(path, `hash of entry ${this.#latest.index} but only ${appliedIndex} applied`);
-  }
-
-  #remember(checkpoint: HashCheckpoint): void {
-    this.#hashes.set(checkpoint.index, checkpoint.hash);
-    if (checkpoint.index > (this.#latest?.index ?? 0)) this.#latest = checkpoint;
-  }
-}
 
 const FORMAT_VERSION = 1;
 
-/** Every replica notes its hash when it has applied an index that this divides. */
+/** Every member records its hash at the multiples of this index. */
 export const HASH_CHECKPOINT_ENTRIES = 1024;
-/** So many checkpoints are remembered; a comparison that comes later has no verdict. */
+/** Number of checkpoints that are kept. A comparison with an older one is skipped. */
 export const HASH_CHECKPOINTS_MAX = 64;
 
 /** The state hash as it was after an entry. */
@@ -110,11 +52,11 @@ function name(text: string): Uint8Array {
 }
 
 export const STATS_KEY: Uint8Array = name("s");
-/** Each batch adds one to it. Less than the stats say means that a batch was lost. */
+/** Each batch increments it. A smaller count than in the stats means that a batch was lost. */
 export const BATCHES_KEY: Uint8Array = name("n");
 export const HISTORY_SIZES_KEY: Uint8Array = name("e");
 export const CONFIGURATION_KEY: Uint8Array = name("c");
-/** Read first: it says whether this program can read the other rows. */
+/** Read first, because it determines whether this version can read the other rows. */
 export const SETTINGS_KEY: Uint8Array = name("f");
 export const IDEMPOTENCY_KEY: Uint8Array = name("t");
 const CHECKPOINT_PREFIX: Uint8Array = name("h");
@@ -181,7 +123,7 @@ export function encodeStats(stats: StateStats): Uint8Array {
     .finish();
 }
 
-/** @throws DecodeError when the bytes are no stats, or stats that cannot be */
+/** @throws DecodeError if the stats are malformed or inconsistent */
 export function decodeStats(bytes: Uint8Array): StateStats {
   const reader = openRow(bytes);
   const stats = {
@@ -251,7 +193,7 @@ export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   return { ...settings, reencryption };
 }
 
-/** The time that all replicas have, and which idempotency records there are. */
+/** The replicated clock, and the range of idempotency records that exist. */
 export interface IdempotencyStats {
   /** The latest time of a leader at which a record was made. Never goes backwards. */
   clockMs: number;
@@ -292,4 +234,62 @@ function openRow(bytes: Uint8Array): ByteReader {
     throw new DecodeError(`format ${version}; this program knows format ${FORMAT_VERSION}`);
   }
   return reader;
+}
+
+/**
+ * This member's state hashes at fixed log indexes, for the corruption check (compare etcd's
+ * `HashStorage`). Every member records its hash at the same indexes. A member skips the comparison
+ * for an index that it doesn't have, because the index is too old or precedes its snapshot.
+ */
+export class HashCheckpoints {
+  readonly #hashes = new Map<number, number>();
+  #latest: HashCheckpoint | null = null;
+
+  /** Reads what was noted before a restart. @throws StorageError CORRUPT */
+  static load(engine: Engine): HashCheckpoints {
+    const checkpoints = new HashCheckpoints();
+    const rows = engine.iterate(CHECKPOINT_RANGE);
+    try {
+      for (const { key, value } of rows.next(HASH_CHECKPOINTS_MAX)) {
+        const checkpoint = decodeRow({ path: engine.path, key }, value, decodeCheckpoint);
+        checkpoints.#remember(checkpoint);
+      }
+    } finally {
+      rows.close();
+    }
+    return checkpoints;
+  }
+
+  /** The newest checkpoint; null before the first. */
+  get latest(): HashCheckpoint | null {
+    return this.#latest;
+  }
+
+  /** The hash after entry `index`; undefined when it is not remembered. */
+  hashAt(index: number): number | undefined {
+    return this.#hashes.get(index);
+  }
+
+  /** Notes the hash after `index` when it is a checkpoint. @returns the row to write, or null */
+  maybeNote(
+    index: LogIndex,
+    hash: number,
+  ): { readonly key: Uint8Array; readonly value: Uint8Array } | null {
+    if (index % HASH_CHECKPOINT_ENTRIES !== 0) return null;
+    const checkpoint = { index: toLogIndex(index), hash };
+    this.#remember(checkpoint);
+    this.#hashes.delete(index - HASH_CHECKPOINT_ENTRIES * HASH_CHECKPOINTS_MAX);
+    return { key: checkpointKey(index), value: encodeCheckpoint(checkpoint) };
+  }
+
+  /** A checkpoint after `appliedIndex` means that the rows of two states were mixed. */
+  assertNotAfter(appliedIndex: LogIndex, path: string): void {
+    if (this.#latest === null || this.#latest.index <= appliedIndex) return;
+    throw corrupt(path, `hash of entry ${this.#latest.index} but only ${appliedIndex} applied`);
+  }
+
+  #remember(checkpoint: HashCheckpoint): void {
+    this.#hashes.set(checkpoint.index, checkpoint.hash);
+    if (checkpoint.index > (this.#latest?.index ?? 0)) this.#latest = checkpoint;
+  }
 }

@@ -1,8 +1,10 @@
 /**
- * The replicated state on one engine: applies committed entries, exactly once and in order, each
- * batch atomic with the index it reaches. Lives in the writer thread. It must never decide
- * anything that the entries do not say, or replicas would differ; after any error thrown here the
- * process has to crash and recover from what was written.
+ * The replicated state machine. It decodes committed entries, applies each command with
+ * `applyCommand` (kv/apply/), and writes the effects to the engine (write/). Every batch includes
+ * the applied index, so each entry is applied exactly once, like etcd's consistent index.
+ *
+ * It runs in the writer thread. Its results must depend only on the entries, or members would
+ * diverge. After any error, the process must crash and recover from disk.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -61,99 +63,27 @@ import { drawHashSecret } from "./write/keyed-hash.ts";
 import { type EffectsOptions, PendingEffects } from "./write/pending-effects.ts";
 import { IDEMPOTENCY_LIMITS } from "./write/pending-idempotency.ts";
 
-/** Matches no command header, so that no results are collected. */
-const NO_ORIGIN = -1;
 
-/**
- * Returns the entries after the applied index of `state`, as many as fit in memory at once, or null
- * to end the replay.
- */
-export type NextEntries = (
-  state: StateSummary,
-) => Iterable<Entry> | null | Promise<Iterable<Entry> | null>;
 
-/**
- * Applies entries to the state in `engine` until `next` returns null.
- * @returns a summary of the resulting state, which is durable
- * @throws StorageError CORRUPT if the state fails a hash check in the log; NEWER_VERSION, DISK_FULL
- */
-export async function replay(engine: Engine, next: NextEntries): Promise<StateSummary> {
-  const state = StateMachine.open(engine);
-  for (;;) {
-    const entries = await next(state.summary);
-    if (entries === null) break;
-    const { divergence } = state.apply(entries, NO_ORIGIN);
-    if (divergence !== null) {
-      throw corrupt(engine.path, `the state differs from the others' at entry ${divergence.index}`);
-    }
-    // Native buffers are freed, and signals are handled, only between turns of the event loop.
-    await nextTurn();
-  }
-  state.sync();
-  return state.summary;
-}
 
-/** Decodes committed entries, in portions that fit in memory. */
-type Decoded = ReturnType<typeof decodeCommand>;
 
-function decodeEntry(entry: Entry): Decoded | null {
-  return entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
-}
 
-/** @throws StorageError CORRUPT, NEWER_VERSION */
-export function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
-  try {
-    return decode(entry.data);
-  } catch (cause) {
-    if (cause instanceof NewerVersionError) throw newerVersion(`log entry ${entry.index}`, cause);
-    if (!(cause instanceof DecodeError)) throw cause;
-    throw corrupt(
-      `log entry ${entry.index} of term ${entry.term}`,
-      `${entry.type} does not decode: ${cause.message}`,
-      cause,
-    );
-  }
-}
 
-interface DecodedEntry {
-  readonly entry: Entry;
-  readonly decoded: Decoded | null;
-}
 
-/**
- * Cuts entries so that the records which a portion reads fit in memory: deletes are short, and one
- * message from the log can hold a hundred thousand. A range delete ends its portion.
- */
-export function* portionsOf(entries: Iterable<Entry>, keysMax: number): Iterable<DecodedEntry[]> {
-  let portion: DecodedEntry[] = [];
-  let keys = 0;
-  for (const entry of entries) {
-    const decoded = decodeEntry(entry);
-    portion.push({ entry, decoded });
-    if (decoded === null) continue;
-    // A command without keys takes memory, too.
-    keys += readsRange(decoded.command) ? keysMax : Math.max(1, keysRead(decoded.command).length);
-    if (keys < keysMax) continue;
-    yield portion;
-    portion = [];
-    keys = 0;
-  }
-  if (portion.length > 0) yield portion;
-}
 
 export interface StateMachineOptions extends EffectsOptions {
-  /** A batch is written when it has so many bytes, at the next end of an entry. */
+  /** A batch is written after the entry that takes it to this size. */
   readonly batchBytesMax: number;
-  /** A write-back is due when so many bytes were written since the last. */
+  /** Bytes written between two background syncs. */
   readonly writeBackBytes: number;
-  /** Records that are read at once to apply commands; each has little more than a kilobyte. */
+  /** Records that are prefetched at once. Each takes at most about a kilobyte. */
   readonly portionKeysMax: number;
   /**
-   * Values that one step of `removeCompacted` deletes, and keys that one of `readUsage` reads: some
-   * milliseconds of the writing thread.
+   * Values that one step of `removeCompacted` deletes, and keys that one step of `readUsage` reads.
+   * A step takes a few milliseconds.
    */
   readonly valuesPerStep: number;
-  /** Of a chunk with rows. */
+  /** Maximum payload of a snapshot chunk. */
   readonly snapshotPayloadBytes: number;
 }
 
@@ -206,8 +136,7 @@ export class StateMachine {
   }
 
   /**
-   * Reads the stats and counts the leases, which are limited: its cost does not depend on the
-   * number of keys.
+   * Opens the state and checks its consistency. The cost doesn't depend on the number of keys.
    * @throws StorageError CORRUPT, NEWER_VERSION
    */
   static open(engine: Engine, options: StateMachineOptions = STATE_MACHINE_DEFAULTS): StateMachine {
@@ -254,19 +183,19 @@ export class StateMachine {
     return isCompactionPending(this.#effects, this.#keepFrom);
   }
 
-  /** Keeps `removeCompacted` away from the history from this revision on. */
+  /** Keeps `removeCompacted` from deleting the history at and after this revision. */
   retainHistory(revision: number): void {
     this.#keepFrom = revision;
   }
 
   /**
-   * Applies committed entries that follow the applied index without a gap. Not durable before
-   * `sync`: entries lost in a crash are applied again from the log.
-   * @param origin of this life of this node: only its commands are in `settled`
-   * @param compared makes the outcome of a comparison durable. Called before the entry that makes
-   * it is written: afterwards nothing would compare the hashes again.
-   * @throws StorageError CORRUPT for a row or entry that does not decode; NEWER_VERSION for an
-   * entry that this program is too old for: neither it nor what follows is applied
+   * Applies committed entries, which must directly follow the applied index. The result isn't
+   * durable before `sync`; entries that a crash loses are applied again from the log.
+   * @param origin identifies this run of the process. Only its commands are in `results`.
+   * @param compared stores the outcome of a hash comparison durably. It is called before the entry
+   *   is written, because the comparison isn't repeated after that.
+   * @throws StorageError CORRUPT if a row or an entry can't be decoded; NEWER_VERSION if an entry
+   *   needs a newer version, in which case neither it nor later entries are applied
    */
   apply(
     entries: Iterable<Entry>,
@@ -312,28 +241,31 @@ export class StateMachine {
     this.#bytesAhead = 0;
   }
 
-  /** So much was written that a sync would keep its caller waiting. */
+  /** Whether so much is unsynced that `sync` would be slow. */
   get isWriteBackDue(): boolean {
     return this.#bytesAhead >= this.#options.writeBackBytes;
   }
 
-  /** Has less for the next `sync` to do. @param done called once; an error is final */
+  /**
+   * Syncs in the background, to speed up the next `sync`.
+   * @param done called once; an error is fatal
+   */
   writeBack(done: (error: unknown) => void): void {
     this.#bytesAhead = 0;
     this.#engine.writeBack(done);
   }
 
-  /** A compaction at this revision leaves no more than `bytesMax` of history; 0: none is needed. */
+  /** The revision to compact at to leave at most `bytesMax` of history; 0 if none is needed. */
   historyBeyond(bytesMax: number): number {
     return this.#effects.historyBeyond(bytesMax);
   }
 
-  /** No value from before this revision is left that can't be read any more. */
+  /** Everything that was superseded before this revision has been deleted from disk. */
   get removedRevision(): number {
     return this.#effects.stats.removedRevision;
   }
 
-  /** Removes what compactions left behind for later. */
+  /** Runs one step of the physical compaction. */
   removeCompacted(): void {
     if (!this.isCompactionPending) return;
     const { valuesPerStep } = this.#options;
@@ -353,7 +285,7 @@ export class StateMachine {
     return this.#usage;
   }
 
-  /** One step of reading what was there before. Call it until `usage.isReading` is false. */
+  /** Runs one step of the initial usage scan. Call it until `usage.isReading` is false. */
   readUsage(): void {
     this.#usage?.read(this.#options.valuesPerStep);
   }
@@ -472,4 +404,84 @@ function assertLastEvent(engine: Engine, stats: StateStats): void {
   } finally {
     rows.close();
   }
+}
+
+type Decoded = ReturnType<typeof decodeCommand>;
+
+interface DecodedEntry {
+  readonly entry: Entry;
+  readonly decoded: Decoded | null;
+}
+
+/**
+ * Decodes entries and groups them so that the records that one group reads fit in memory. Deletes
+ * are short, so one read of the log can return a hundred thousand. A range delete ends its group.
+ */
+export function* portionsOf(entries: Iterable<Entry>, keysMax: number): Iterable<DecodedEntry[]> {
+  let portion: DecodedEntry[] = [];
+  let keys = 0;
+  for (const entry of entries) {
+    const decoded = decodeEntry(entry);
+    portion.push({ entry, decoded });
+    if (decoded === null) continue;
+    // A command without keys takes memory, too.
+    keys += readsRange(decoded.command) ? keysMax : Math.max(1, keysRead(decoded.command).length);
+    if (keys < keysMax) continue;
+    yield portion;
+    portion = [];
+    keys = 0;
+  }
+  if (portion.length > 0) yield portion;
+}
+
+function decodeEntry(entry: Entry): Decoded | null {
+  return entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
+}
+
+/** @throws StorageError CORRUPT, NEWER_VERSION */
+export function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
+  try {
+    return decode(entry.data);
+  } catch (cause) {
+    if (cause instanceof NewerVersionError) throw newerVersion(`log entry ${entry.index}`, cause);
+    if (!(cause instanceof DecodeError)) throw cause;
+    throw corrupt(
+      `log entry ${entry.index} of term ${entry.term}`,
+      `${entry.type} does not decode: ${cause.message}`,
+      cause,
+    );
+  }
+}
+
+/** Matches no command header, so that no results are collected. */
+const NO_ORIGIN = -1;
+
+/**
+ * Returns the entries after the applied index of `state`, as many as fit in memory at once, or null
+ * to end the replay.
+ */
+export type NextEntries = (
+  state: StateSummary,
+) => Iterable<Entry> | null | Promise<Iterable<Entry> | null>;
+
+/**
+ * Applies entries to the state in `engine` until `next` returns null, without a running node. It
+ * reads no clock, so a lease expires only if an entry expires it.
+ * @returns a summary of the resulting state, which is durable
+ * @throws StorageError CORRUPT if the state fails a hash check in the log; NEWER_VERSION, DISK_FULL
+ */
+export async function replay(engine: Engine, next: NextEntries): Promise<StateSummary> {
+  const state = StateMachine.open(engine);
+  for (;;) {
+    const entries = await next(state.summary);
+    if (entries === null) break;
+    const { divergence } = state.apply(entries, NO_ORIGIN);
+    if (divergence !== null) {
+      throw corrupt(engine.path, `the state differs from the others' at entry ${divergence.index}`);
+    }
+    // Native buffers are freed, and signals are handled, only between turns of the event loop.
+    await nextTurn();
+  }
+  state.sync();
+  return state.summary;
 }

@@ -1,7 +1,7 @@
 /**
- * The rules that every message passes first. Who sent it: a member, or a node that may have become
- * one since this log ends. Its term (§5.1): a later one is adopted, an earlier one is answered so
- * that its sender catches up. Pre-votes never change a term (§9.6).
+ * The checks that every incoming message passes first. The sender must be a member, or may have
+ * become one after the end of this log. A higher term is adopted, and a lower one gets a response
+ * so that the sender catches up (§5.1). Pre-votes never change the term (thesis §9.6).
  */
 
 import type { Input, RaftStatus } from "./api.ts";
@@ -29,9 +29,9 @@ interface Standing extends Pick<RaftStatus, "term" | "lastIndex"> {
 }
 
 /**
- * Why no member can truthfully say this to a node in this state; null if one can. The driver then
- * closes the connection. The core's assertions would end the process, and whoever holds the peer
- * secret could do that to every node.
+ * Returns why no correct member could have sent this message, or null if one could. The driver then
+ * closes the connection. Otherwise the message would fail an assertion, and anyone with the peer
+ * secret could crash every node.
  */
 export function whyImpossible(
   { role, term, lastIndex }: Standing,
@@ -52,8 +52,8 @@ export function whyImpossible(
 }
 
 /**
- * The driver has asked `whyImpossible` when the message came. Since then, what waited before it may
- * have made this node the leader of its term.
+ * Repeats the driver's `whyImpossible` check, because earlier inputs of this step may have made
+ * this node the leader of the message's term.
  */
 export function isLie(
   node: NodeState,
@@ -94,7 +94,7 @@ function admitLater(node: NodeState, message: Message): boolean {
     case "requestPreVote":
       return true;
     case "requestPreVoteResponse":
-      // A granted pre-vote has the term that was asked about, which nobody has entered yet.
+      // A granted pre-vote carries the proposed term, which no member has entered yet.
       if (message.voteGranted) return true;
       break;
     case "requestVote":

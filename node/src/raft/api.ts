@@ -1,4 +1,7 @@
-/** Limits and times of the core, chosen by its driver. All times are counts of ticks. */
+/**
+ * The interface between the Raft core and its driver: options, inputs, effects and status.
+ * `Effects` corresponds to `Ready` in etcd-io/raft, and `RaftOptions` to `Config`.
+ */
 import type { Message } from "./messages.ts";
 import type {
   Configuration,
@@ -11,28 +14,29 @@ import type {
   SnapshotMetadata,
   Term,
 } from "./types.ts";
+/** Limits and timeouts of the core. All times are in ticks. */
 export interface RaftOptions {
   readonly electionTimeoutTicks: number;
   readonly heartbeatTicks: number;
   /** Bytes of entry data in one AppendEntries. */
   readonly appendBytesMax: number;
   /**
-   * So many messages with entries go to a follower ahead of its response, fewer when they are
-   * large; a further one waits until it is full, one was answered, or its first entry is durable
-   * here, because each costs both sides more than the entries in it.
+   * Appends that are sent to a follower without waiting for its response; fewer if they are large.
+   * Further entries are batched until the batch is full, a response arrives, or the first entry is
+   * durable locally, because a message costs more than the entries in it.
    */
   readonly appendsAheadMax: number;
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
-  /** Bytes of appended but not committed proposals at the leader; full → `overloaded`. */
+  /** Maximum size of the leader's uncommitted proposals. More are rejected as `overloaded`. */
   readonly uncommittedBytesMax: number;
   /** Recent entries that the core keeps in memory to serve followers without reading the disk. */
   readonly cacheBytesMax: number;
-  /** A learner whose gap in entries stays at or below this … */
+  /** A learner that is at most this many entries behind counts as caught up. */
   readonly promotionGapMax: number;
-  /** … for so many ticks is promoted by the leader. 0 switches automatic promotion off. */
+  /** The leader promotes a learner that stays caught up this long. 0 disables that. */
   readonly promotionTicks: number;
-  /** Reads parked until the leader has committed in its term; full → `overloaded`. */
+  /** Maximum number of reads that wait for a read index. More are rejected as `overloaded`. */
   readonly pendingReadsMax: number;
 }
 
@@ -46,9 +50,9 @@ export type RejectionReason =
   | "overloaded"
   /** Another membership change is not yet committed. */
   | "changePending"
-  /** The change names no such member, a name in use, a voter to promote, the last voter, … */
+  /** The change is impossible: an unknown member, a name in use, removing the last voter, … */
   | "changeInvalid"
-  /** The voter set that would result has no live quorum now; rejected for safety of progress. */
+  /** The resulting voters would have no active quorum (etcd's strict reconfiguration check). */
   | "quorumAtRisk"
   /** The learner's gap is above the promotion limit. */
   | "learnerLagging"
@@ -57,18 +61,18 @@ export type RejectionReason =
   /** Leadership moved while the read waited; safe to ask again. */
   | "readDropped";
 
-/** One thing that happened to the core. Ids are the driver's and are never reused in a process. */
+/** An event for the core. The driver assigns the IDs and never reuses them in a process. */
 export type Input =
   | { readonly type: "tick" }
   | {
       readonly type: "message";
       readonly message: Message;
-      /** What is impossible is ignored: else, it ends the process. */
+      /** If set, an impossible message is ignored. Otherwise it fails an assertion. */
       readonly mayLie?: boolean;
     }
   /**
-   * With `term` it is appended in that term or rejected as `notLeader`: whoever sent it can then
-   * tell from the first applied entry of a later term that it never will be.
+   * With `term`, the proposal is appended in that term or rejected as `notLeader`. Once an entry of
+   * a later term is applied, the proposer then knows that its own never will be.
    */
   | {
       readonly type: "propose";
@@ -107,11 +111,11 @@ export type Input =
     }
   /** The store dropped its log up to and including `index`, whose entry has `term`. */
   | { readonly type: "compacted"; readonly index: LogIndex; readonly term: Term }
-  /** Answer to `Effects.entriesToRead`; empty when compacted meanwhile. */
+  /** The response to `Effects.entriesToRead`. Empty if the entries were compacted meanwhile. */
   | { readonly type: "entriesRead"; readonly to: NodeId; readonly entries: readonly Entry[] }
   /** The connection to a peer broke: go back to probing it. */
   | { readonly type: "unreachable"; readonly nodeId: NodeId }
-  /** This node's state has diverged: until it ends it votes and acknowledges, but never leads. */
+  /** This node's state has diverged. It keeps voting and acknowledging, but never leads. */
   | { readonly type: "barFromLeading" };
 
 /** What must be written in one durable step, in this order, before `messagesAfterWrite` leave. */
@@ -122,6 +126,7 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
 }
 
+/** An input that the core didn't accept. */
 export interface Rejection {
   readonly id: number;
   readonly reason: RejectionReason;
@@ -129,7 +134,7 @@ export interface Rejection {
   readonly detail: string;
 }
 
-/** A proposal or change that the leader appended; it is settled when (index, term) is applied. */
+/** A proposal or change that the leader appended. It takes effect if (index, term) is applied. */
 export interface Acceptance {
   readonly id: number;
   readonly index: LogIndex;
@@ -169,6 +174,7 @@ export interface Effects {
   readonly transferred: readonly number[];
 }
 
+/** A follower's replication progress, like `tracker.Progress` in etcd-io/raft. */
 export interface Progress {
   readonly id: NodeId;
   readonly matchIndex: LogIndex;

@@ -1,6 +1,6 @@
 /**
- * The assertions that stay on in production. A failed one means that this process can no longer be
- * trusted with the log: it must crash and recover from its disk. Never catch it and go on.
+ * Assertions that stay enabled in production. After one fails, the process must crash and recover
+ * from disk. Never catch the error and continue.
  */
 
 /** An impossible state of the consensus core: a bug, lost durable data or a foreign message. */

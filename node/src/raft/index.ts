@@ -1,4 +1,4 @@
-/** The consensus core's entry point. */
+/** The Raft consensus algorithm as a deterministic state machine without I/O. See README.md. */
 
 export { whyImpossible } from "./admission.ts";
 export type {

@@ -1,6 +1,6 @@
 /**
- * The safety properties of Figure 3, checked from outside after each step of tests and simulation.
- * It only looks: nothing here is called by the core itself.
+ * Checks the safety properties of Figure 3 after each step of a test or simulation. The core itself
+ * never calls this file.
  */
 
 import type { RaftStatus } from "./api.ts";
@@ -88,7 +88,7 @@ export class ClusterInvariants {
     this.#members.delete(id);
   }
 
-  /** State Machine Safety: whoever applies an index applies the same entry. */
+  /** State Machine Safety: all members apply the same entry at an index. */
   applied(id: NodeId, entry: Entry): void {
     const shown = `${entry.term} ${entry.type} ${entry.data.join(",")}`;
     const known = this.#committedData.get(entry.index) ?? shown;

@@ -35,9 +35,12 @@ export interface AppendEntries extends MessageBase {
   readonly type: "appendEntries";
   readonly prevLogIndex: LogIndex;
   readonly prevLogTerm: Term;
-  /** May be empty: a notice of a commit, or a question, which is answered. */
+  /** Empty in a commit notification or a probe. */
   readonly entries: readonly Entry[];
-  /** 0 in a question: a message without entries that moves the commit index is not answered. */
+  /**
+   * 0 in an empty probe. A follower doesn't respond to an empty append that advances its commit
+   * index.
+   */
   readonly leaderCommit: LogIndex;
 }
 export interface AppendEntriesResponse extends MessageBase {

@@ -1,6 +1,6 @@
 /**
- * Everything that one member remembers between steps. Names are those of Figure 2. This file only
- * holds the state and answers questions about it; each rule that changes it has a file of its own.
+ * The state that a member keeps between steps, with the names of Figure 2. This file only has
+ * accessors; the rules that change the state are in the other files.
  */
 
 import type { RaftOptions } from "./api.ts";
@@ -53,7 +53,7 @@ export interface ForwardedReads {
   nextBatch: number;
 }
 
-/** A hand-over that was asked for and has neither succeeded nor failed. */
+/** A leadership transfer in progress. */
 export interface Transfer {
   readonly id: number;
   readonly target: NodeId;
@@ -86,7 +86,7 @@ export interface NodeState {
   electionElapsedTicks: number;
   /** Picked at random when the role or term changes, in [T, 2T) of the election timeout T. */
   electionDeadlineTicks: number;
-  /** Answers of the campaign under way. */
+  /** The votes of the current campaign. */
   votes: Map<NodeId, boolean>;
 
   leadership: Leadership | null;
@@ -110,7 +110,7 @@ export function hasCommittedInTerm(node: NodeState, leadership: Leadership): boo
   return node.commitIndex >= leadership.termStartIndex;
 }
 
-/** The role as told to others: a member that is no voter is a learner, whatever it waits for. */
+/** The role that the status reports. A follower without a vote is a learner. */
 export function roleOf(node: NodeState): Role {
   if (node.role === "leader") return "leader";
   if (node.role === "follower") {

@@ -50,7 +50,7 @@ export function refreshPeers(node: NodeState, leadership: Leadership, nextIndex:
   }
 }
 
-/** Carries out a `propose` input. Many in one step become one write. */
+/** Handles a `propose` input. All proposals of one step share one write. */
 export function propose(node: NodeState, input: Extract<Input, { type: "propose" }>): void {
   const { leadership, options, currentTerm } = node;
   const { id, data, term = currentTerm } = input;

@@ -1,4 +1,4 @@
-/** The arithmetic of majorities. Knows nothing of time, messages or roles. */
+/** Majority arithmetic, like the `quorum` package of etcd-io/raft. */
 import { type LogIndex, type NodeId, toLogIndex } from "./types.ts";
 
 /** Servers that make a majority of `voters`. */
@@ -24,7 +24,7 @@ export function quorumIndex(
 
 export type VoteOutcome = "won" | "lost" | "pending";
 
-/** Where an election stands; a server without an entry in `votes` has not answered. */
+/** The outcome of an election so far. A server that isn't in `votes` hasn't responded. */
 export function tallyVotes(
   voters: readonly NodeId[],
   votes: ReadonlyMap<NodeId, boolean>,

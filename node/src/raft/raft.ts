@@ -1,7 +1,7 @@
 /**
- * The consensus core's face: inputs in, effects out. It dispatches and nothing else; every rule has
- * a file of its own. No I/O, no clock, no randomness but the generator it is given: the same inputs
- * give the same effects.
+ * The entry point of the core, like `RawNode` in etcd-io/raft. It dispatches each input to the file
+ * that has its rule. It uses no I/O, no clock, and only the random generator that it is given, so
+ * the same inputs produce the same effects.
  */
 import { admit, isLie } from "./admission.ts";
 import type { Effects, Input, Progress, RaftOptions, RaftRestore, RaftStatus } from "./api.ts";
@@ -51,80 +51,16 @@ import { restoreNode } from "./restore.ts";
 import { becomeFollower, forgetLeader } from "./roles.ts";
 import { type HardState, higherIndex, type LogIndex, type Term } from "./types.ts";
 
-/** What the passing of time means for each role. All times are counts of ticks. */
-export function tick(node: NodeState): void {
-  node.ticks += 1;
-  tickTransfer(node);
-  if (node.leadership === null) tickElection(node);
-  else tickLeader(node, node.leadership);
-}
 
-/** Followers, learners and candidates: no leader was heard of for the drawn timeout (§5.2). */
-function tickElection(node: NodeState): void {
-  node.electionElapsedTicks += 1;
-  tickForwardedReads(node);
-  if (node.electionElapsedTicks < node.electionDeadlineTicks) return;
-  node.electionElapsedTicks = 0;
-  if (mayCampaign(node)) startPreVote(node);
-  else forgetLeader(node);
-}
 
-function tickLeader(node: NodeState, leadership: Leadership): void {
-  if (hasLostQuorum(node, leadership)) {
-    becomeFollower(node, node.currentTerm, null);
-    return;
-  }
-  tickPromotion(node, leadership);
-  tickLeaving(node, leadership);
-  leadership.heartbeatElapsedTicks += 1;
-  if (leadership.heartbeatElapsedTicks < node.options.heartbeatTicks) return;
-  broadcastHeartbeat(node, leadership);
-  // TimeoutNow may have been lost; a copy reaches a candidate of a later term and is ignored.
-  continueTransfer(node, leadership);
-}
 
-/** CheckQuorum (thesis §6.2): a leader that no majority has responded lately serves nobody. */
-function hasLostQuorum(node: NodeState, leadership: Leadership): boolean {
-  const { electionTimeoutTicks } = node.options;
-  if (node.ticks - leadership.startedAtTick <= electionTimeoutTicks) return false;
-  return !hasQuorum(node.configurations.voters, (id) => isLive(node, leadership, id));
-}
 
-/** The view of the core that its driver, the API and the metrics get. */
-export function statusOf(node: NodeState): RaftStatus {
-  return {
-    id: node.id,
-    role: roleOf(node),
-    term: node.currentTerm,
-    votedFor: node.votedFor,
-    leader: node.leader,
-    commitIndex: node.commitIndex,
-    lastIndex: node.log.lastIndex,
-    lastTerm: node.log.lastTerm,
-    persistedIndex: node.log.persistedIndex,
-    firstIndex: node.log.firstIndex,
-    configuration: node.configurations.current,
-    configurationIndex: node.configurations.index,
-    transferTarget: node.leadership === null ? null : (node.transfer?.target ?? null),
-    progress: progressOf(node),
-  };
-}
 
-function progressOf(node: NodeState): readonly Progress[] {
-  const peers = [...(node.leadership?.peers.values() ?? [])].sort((a, b) => a.id - b.id);
-  return peers.map((peer) => ({
-    id: peer.id,
-    matchIndex: peer.matchIndex,
-    nextIndex: peer.nextIndex,
-    state: peer.state,
-    recentActive: isRecentlyActive(node, peer),
-  }));
-}
 
 /**
- * One member of a cluster, from what its disk has.
- * @param random a number in [0, 1); draws election timeouts and the first number of a read batch.
- * @throws InvariantViolation, DecodeError when the restored state contradicts itself.
+ * Creates a member's Raft core from the state on its disk.
+ * @param random returns a number in [0, 1), for election timeouts and read batch numbers
+ * @throws InvariantViolation, DecodeError if the restored state is inconsistent
  */
 export function createRaft(options: RaftOptions, restore: RaftRestore, random: () => number): Raft {
   return new Raft(options, restore, random);
@@ -132,7 +68,7 @@ export function createRaft(options: RaftOptions, restore: RaftRestore, random: (
 
 export class Raft {
   readonly #node: NodeState;
-  /** As told to the driver last. */
+  /** The hard state that the driver was last asked to write. */
   #hardState: HardState;
 
   constructor(options: RaftOptions, restore: RaftRestore, random: () => number) {
@@ -141,7 +77,7 @@ export class Raft {
   }
 
   /**
-   * Takes inputs in order and says what is to be done. Many proposals in one call become one write
+   * Processes inputs in order and returns the effects. Many proposals in one call become one write
    * and one message per follower.
    * @throws InvariantViolation when the state is impossible: the process must crash.
    */
@@ -307,4 +243,74 @@ function compacted(node: NodeState, index: LogIndex, term: Term): void {
     () => `compacted up to ${index}, applied only ${node.lastApplied}`,
   );
   node.log.compact(index, term);
+}
+
+/** Advances the logical clock by one tick. */
+export function tick(node: NodeState): void {
+  node.ticks += 1;
+  tickTransfer(node);
+  if (node.leadership === null) tickElection(node);
+  else tickLeader(node, node.leadership);
+}
+
+/** Followers, learners and candidates: no leader was heard of for the drawn timeout (§5.2). */
+function tickElection(node: NodeState): void {
+  node.electionElapsedTicks += 1;
+  tickForwardedReads(node);
+  if (node.electionElapsedTicks < node.electionDeadlineTicks) return;
+  node.electionElapsedTicks = 0;
+  if (mayCampaign(node)) startPreVote(node);
+  else forgetLeader(node);
+}
+
+function tickLeader(node: NodeState, leadership: Leadership): void {
+  if (hasLostQuorum(node, leadership)) {
+    becomeFollower(node, node.currentTerm, null);
+    return;
+  }
+  tickPromotion(node, leadership);
+  tickLeaving(node, leadership);
+  leadership.heartbeatElapsedTicks += 1;
+  if (leadership.heartbeatElapsedTicks < node.options.heartbeatTicks) return;
+  broadcastHeartbeat(node, leadership);
+  // TimeoutNow may have been lost; a copy reaches a candidate of a later term and is ignored.
+  continueTransfer(node, leadership);
+}
+
+/** CheckQuorum (thesis §6.2): a leader steps down if no majority has responded recently. */
+function hasLostQuorum(node: NodeState, leadership: Leadership): boolean {
+  const { electionTimeoutTicks } = node.options;
+  if (node.ticks - leadership.startedAtTick <= electionTimeoutTicks) return false;
+  return !hasQuorum(node.configurations.voters, (id) => isLive(node, leadership, id));
+}
+
+/** The view of the core that its driver, the API and the metrics get. */
+export function statusOf(node: NodeState): RaftStatus {
+  return {
+    id: node.id,
+    role: roleOf(node),
+    term: node.currentTerm,
+    votedFor: node.votedFor,
+    leader: node.leader,
+    commitIndex: node.commitIndex,
+    lastIndex: node.log.lastIndex,
+    lastTerm: node.log.lastTerm,
+    persistedIndex: node.log.persistedIndex,
+    firstIndex: node.log.firstIndex,
+    configuration: node.configurations.current,
+    configurationIndex: node.configurations.index,
+    transferTarget: node.leadership === null ? null : (node.transfer?.target ?? null),
+    progress: progressOf(node),
+  };
+}
+
+function progressOf(node: NodeState): readonly Progress[] {
+  const peers = [...(node.leadership?.peers.values() ?? [])].sort((a, b) => a.id - b.id);
+  return peers.map((peer) => ({
+    id: peer.id,
+    matchIndex: peer.matchIndex,
+    nextIndex: peer.nextIndex,
+    state: peer.state,
+    recentActive: isRecentlyActive(node, peer),
+  }));
 }

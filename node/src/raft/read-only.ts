@@ -1,8 +1,13 @@
 /**
- * Linearizable reads at the leader (thesis §6.4). A read is served at the commit index of a round
- * that began after the read arrived, once a majority responded to a heartbeat of that round: then
- * no other leader had committed anything before the round began. A round's number is made here and
- * never reused, so that a late response confirms nothing newer (etcd #20418). No clock is involved.
+ * Linearizable reads with ReadIndex (thesis §6.4), like read_only.go in etcd-io/raft. No clock is
+ * involved.
+ *
+ * The leader records its commit index and starts a round of heartbeats after the read arrives. A
+ * majority of responses proves that no other leader had committed anything before the round. Round
+ * numbers are never reused, so a late response can't confirm a newer read (etcd #20418).
+ *
+ * A follower asks the leader for the index, one batch of reads at a time, and serves the reads
+ * itself. It resends a lost request, and drops its reads when the leader changes.
  */
 
 import type { HeartbeatResponse, ReadIndexRequest, ReadIndexResponse } from "./messages.ts";
@@ -16,7 +21,7 @@ import { hasQuorum } from "./quorum.ts";
 import { broadcastReadRound, hurryFollower } from "./replication/heartbeat.ts";
 import type { LogIndex, NodeId } from "./types.ts";
 
-/** Carries out a `readIndex` input on any role. */
+/** Handles a `readIndex` input in any role. */
 export function readIndex(node: NodeState, id: number): void {
   if (node.leadership !== null) {
     takeRead(node, node.leadership, { type: "local", id });
@@ -110,7 +115,7 @@ function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): 
   return hasQuorum(node.configurations.voters, (id) => id === node.id || id === from);
 }
 
-/** Answers a read that needs no round, queues it for the next one, or rejects it at the limit. */
+/** Grants a read that needs no round, queues it for the next one, or rejects it at the limit. */
 export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
     hurryFollower(node, leadership, read.from);

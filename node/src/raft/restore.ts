@@ -10,7 +10,7 @@ import { Outbox } from "./outbox.ts";
 import { higherIndex } from "./types.ts";
 
 /**
- * Read batches of two lives of a process must not be confused: an old response may still arrive.
+ * Read batch numbers start at random, because a response from before a restart may still arrive.
  */
 const READ_BATCH_START_MAX = 2 ** 48;
 

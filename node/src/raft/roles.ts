@@ -45,10 +45,10 @@ export function followLeader(node: NodeState, leader: NodeId): void {
 }
 
 /**
- * The connection to the leader broke. A process that died breaks all of its connections at once, a
- * leader that lives is heard of again with its next heartbeat: so the wait becomes little longer
- * than that. Drawn, so that the survivors do not split the vote. Where the leader lives after all,
- * those who hear from it reject their pre-vote (§9.6).
+ * Shortens the election timeout to a little more than a heartbeat, because the connection to the
+ * leader broke. A dead process breaks all of its connections at once, while a live leader sends
+ * another heartbeat. The timeout is random, to avoid split votes. If the leader is alive, the
+ * members that hear from it reject the pre-vote (thesis §9.6).
  */
 export function doubtLeader(node: NodeState): void {
   node.isLeaderReachable = false;

@@ -1,7 +1,7 @@
 /**
- * The leader's view of one follower, and the three states of its flow control. `probe`: one message
- * at a time, until the follower says where its log agrees. `replicate`: a stream within the
- * in-flight window. `snapshot`: nothing, until the state itself has arrived.
+ * The leader's view of each follower, like the `tracker` package of etcd-io/raft. In `probe`, it
+ * sends one message at a time until it finds where the logs agree. In `replicate`, it streams
+ * entries within the in-flight window. In `snapshot`, it waits for a snapshot to arrive.
  */
 
 import type { RaftOptions } from "./api.ts";
@@ -14,64 +14,7 @@ import {
   toLogIndex,
 } from "./types.ts";
 
-/**
- * The AppendEntries on their way to one follower, bounded by count and by bytes, so that a slow
- * follower cannot make the leader's memory or its network queue grow.
- */
-interface InflightAppend {
-  readonly lastIndex: LogIndex;
-  readonly bytes: number;
-}
 
-export class InflightWindow {
-  readonly #messagesMax: number;
-  readonly #bytesMax: number;
-  #appends: InflightAppend[] = [];
-  #head = 0;
-  #bytes = 0;
-
-  constructor(messagesMax: number, bytesMax: number) {
-    this.#messagesMax = messagesMax;
-    this.#bytesMax = bytesMax;
-  }
-
-  get count(): number {
-    return this.#appends.length - this.#head;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** No more may be sent before an acknowledgement. One message may go over the limit of bytes. */
-  get isFull(): boolean {
-    return this.count >= this.#messagesMax || this.#bytes >= this.#bytesMax;
-  }
-
-  add(lastIndex: LogIndex, bytes: number): void {
-    this.#appends.push({ lastIndex, bytes });
-    this.#bytes += bytes;
-  }
-
-  /** Everything up to `index` was acknowledged. */
-  freeThrough(index: LogIndex): void {
-    for (;;) {
-      const oldest = this.#appends[this.#head];
-      if (oldest === undefined || oldest.lastIndex > index) break;
-      this.#bytes -= oldest.bytes;
-      this.#head += 1;
-    }
-    if (this.#head * 2 <= this.#appends.length) return;
-    this.#appends = this.#appends.slice(this.#head);
-    this.#head = 0;
-  }
-
-  clear(): void {
-    this.#appends = [];
-    this.#head = 0;
-    this.#bytes = 0;
-  }
-}
 
 /**
  * A follower catches up in rounds: each one ends when the follower has what the log held when the
@@ -90,9 +33,9 @@ export interface PeerProgress {
   matchIndex: LogIndex;
   nextIndex: LogIndex;
   state: "probe" | "replicate" | "snapshot";
-  /** probe: its message is out; wait for the response or for an answered heartbeat. */
+  /** In `probe`: a message is in flight. Wait for its response or a heartbeat response. */
   isPaused: boolean;
-  /** An append is due even if it is empty: its response tells whether one was lost. */
+  /** Send an append even if it is empty. Its response shows whether an earlier one was lost. */
   isAppendDue: boolean;
   /** `asked`: the store reads for this follower. `rejected`: it had nothing; ask again later. */
   reading: "idle" | "asked" | "rejected";
@@ -110,8 +53,8 @@ export interface PeerProgress {
   caughtUpTicks: number;
   round: CatchUpRound;
   /**
-   * Set once the configuration in force has no such member: it still gets the log until it was told
-   * that its removal is committed, and counts for nothing.
+   * Set once the member is removed. It counts for no quorum, but gets the log until it has learned
+   * that its removal is committed.
    */
   leaving: { readonly removalIndex: LogIndex; committedTicks: number } | null;
 }
@@ -160,7 +103,7 @@ export function becomeProbe(peer: PeerProgress, nextIndex: LogIndex): void {
   peer.state = "probe";
   peer.isPaused = false;
   peer.nextIndex = higherIndex(nextIndex, indexAfter(peer.matchIndex));
-  // What it was told may be lost.
+  // The message with the commit index may have been lost.
   peer.commitSent = toLogIndex(0);
   peer.inflight.clear();
 }
@@ -225,4 +168,63 @@ export function reject(peer: PeerProgress, rejectedIndex: LogIndex, hint: LogInd
   if (rejectedIndex !== peer.nextIndex - 1) return false;
   becomeProbe(peer, lowerIndex(rejectedIndex, indexAfter(hint)));
   return true;
+}
+
+interface InflightAppend {
+  readonly lastIndex: LogIndex;
+  readonly bytes: number;
+}
+
+/**
+ * The appends in flight to one follower (etcd's `Inflights`). They are bounded by count and by
+ * bytes, so that a slow follower can't grow the leader's memory or network queue.
+ */
+export class InflightWindow {
+  readonly #messagesMax: number;
+  readonly #bytesMax: number;
+  #appends: InflightAppend[] = [];
+  #head = 0;
+  #bytes = 0;
+
+  constructor(messagesMax: number, bytesMax: number) {
+    this.#messagesMax = messagesMax;
+    this.#bytesMax = bytesMax;
+  }
+
+  get count(): number {
+    return this.#appends.length - this.#head;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** No more may be sent before an acknowledgement. One message may go over the limit of bytes. */
+  get isFull(): boolean {
+    return this.count >= this.#messagesMax || this.#bytes >= this.#bytesMax;
+  }
+
+  add(lastIndex: LogIndex, bytes: number): void {
+    this.#appends.push({ lastIndex, bytes });
+    this.#bytes += bytes;
+  }
+
+  /** Everything up to `index` was acknowledged. */
+  freeThrough(index: LogIndex): void {
+    for (;;) {
+      const oldest = this.#appends[this.#head];
+      if (oldest === undefined || oldest.lastIndex > index) break;
+      this.#bytes -= oldest.bytes;
+      this.#head += 1;
+    }
+    if (this.#head * 2 <= this.#appends.length) return;
+    this.#appends = this.#appends.slice(this.#head);
+    this.#head = 0;
+  }
+
+  clear(): void {
+    this.#appends = [];
+    this.#head = 0;
+    this.#bytes = 0;
+  }
 }

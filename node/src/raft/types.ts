@@ -1,26 +1,7 @@
-/**
- * Arithmetic on log indexes and terms that keeps their brands. Goes through the checking
- * constructors of types.ts, the only place that may cast.
- */
-export function indexAfter(index: LogIndex): LogIndex {
-  return toLogIndex(index + 1);
-}
 
-export function indexBefore(index: LogIndex): LogIndex {
-  return toLogIndex(index - 1);
-}
 
-export function termAfter(term: Term): Term {
-  return toTerm(term + 1);
-}
 
-export function lowerIndex(a: LogIndex, b: LogIndex): LogIndex {
-  return a < b ? a : b;
-}
 
-export function higherIndex(a: LogIndex, b: LogIndex): LogIndex {
-  return a > b ? a : b;
-}
 
 /** A Raft term; 0 before the first election. */
 export type Term = number & { readonly __brand: "Term" };
@@ -98,6 +79,7 @@ export interface Entry {
 
 export type MemberRole = "voter" | "learner";
 
+/** A member of the cluster, as the replicated configuration records it. */
 export interface Member {
   readonly id: NodeId;
   /** Peers reject connections from and to any other incarnation of this member. */
@@ -154,3 +136,28 @@ export type MembershipChange =
       readonly peerAddress: string;
       readonly clientAddress: string;
     };
+
+/**
+ * The data types of Raft: terms, indexes, entries and configurations. The names are those of Figure
+ * 2 of the Raft paper (Ongaro and Ousterhout, 2014) and of Ongaro's thesis. Only this file and
+ * decoders may cast to a branded type.
+ */
+export function indexAfter(index: LogIndex): LogIndex {
+  return toLogIndex(index + 1);
+}
+
+export function indexBefore(index: LogIndex): LogIndex {
+  return toLogIndex(index - 1);
+}
+
+export function termAfter(term: Term): Term {
+  return toTerm(term + 1);
+}
+
+export function lowerIndex(a: LogIndex, b: LogIndex): LogIndex {
+  return a < b ? a : b;
+}
+
+export function higherIndex(a: LogIndex, b: LogIndex): LogIndex {
+  return a > b ? a : b;
+}

@@ -1,6 +1,6 @@
 /**
- * Reads a backup file (protocol/src/backup.ts) as a stream, in bounded memory. Whoever reads it to
- * its end without an error has read exactly what the node wrote.
+ * Reads a backup file (protocol/src/backup.ts) as a stream, in bounded memory. If the stream ends
+ * without an error, the caller has read exactly what the node wrote.
  */
 import { crc32 } from "node:zlib";
 import { BACKUP_END_BYTES, BACKUP_MAGIC, BACKUP_VERSION, isBackupEnd } from "@kvcluster/protocol";
@@ -8,7 +8,7 @@ import { DecodeError, NewerVersionError } from "../codec/index.ts";
 import { decodeRecord, TAG_KEY, TAG_VALUE, valueOwner } from "../kv/index.ts";
 import { CHUNK_BYTES_MAX, type EngineRow, SnapshotDecoder } from "../mvcc/index.ts";
 
-/** What a backup is. */
+/** The origin and size of a backup. */
 export interface BackupSummary {
   /** The cluster and the node that it came from. */
   readonly clusterId: string;
@@ -20,9 +20,9 @@ export interface BackupSummary {
 }
 
 /**
- * @param onValue called with each key and its sealed value, and for large values also with those
- *   that were superseded; what it throws ends the scan
- * @throws BackupError for a foreign, damaged or incomplete file
+ * Verifies a whole backup: every checksum, the order of the rows, and the totals.
+ * @param onValue called with each key and its encrypted value; an error ends the scan
+ * @throws BackupError if the file is damaged, incomplete or not a backup
  */
 export async function scanBackup(
   source: AsyncIterable<Uint8Array>,

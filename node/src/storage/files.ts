@@ -1,9 +1,10 @@
 /**
- * The file system as the storage layer sees it, and its real adapter over node:fs. Synchronous: it
- * is called in the writer thread (or once at start), where waiting is the point; only the sync of
- * the log may go on beside other work. Nothing here retries: after a failed fdatasync the page
- * cache may have dropped the very pages that failed, and a second call would report success
- * ("fsyncgate"), so the caller has to crash and recover from the disk.
+ * The storage layer's file system interface, and its implementation on node:fs. The calls are
+ * synchronous, because they run in the writer thread or at startup.
+ *
+ * Nothing here retries. After a failed fdatasync, the page cache may have dropped the dirty pages,
+ * and a second call would report success (PostgreSQL's "fsyncgate"). The caller must crash and
+ * recover from disk.
  */
 import {
   closeSync,

@@ -1,4 +1,5 @@
-// Exports of the storage layer: everything other layers may use of it is exported here by name.
+// A member's data on disk: the Raft log (log/, like etcd's WAL), RocksDB under the MVCC store
+// (engine/), the thread that writes both (writer/), and the data directory (data-dir/).
 
 export { StorageError } from "../mvcc/index.ts";
 export { type BackupSummary, scanBackup } from "./backup-reader.ts";

@@ -1,10 +1,9 @@
 /**
- * The Raft log and the replicated state of one member, and everything that concerns both: which is
- * written first, and what is true after a crash between any two writes. Synchronous apart from
- * opening engines. Any error that it throws is final for this process.
+ * Coordinates one member's Raft log and state machine, so that they agree after a crash between any
+ * two writes. Everything is synchronous except opening engines, and any error is fatal.
  *
- * The order of writes is what makes it safe. A state batch isn't synced, but the state is synced
- * before the log entries that could repeat it are dropped. A snapshot is complete and synced before
+ * Safety depends on the order of writes. State batches aren't synced, but the state is synced
+ * before the log drops the entries that could rebuild it. A snapshot is complete and synced before
  * CURRENT names it, and CURRENT names it before the log is reset to it.
  */
 
@@ -56,7 +55,7 @@ export interface LogAndStateSetup {
   readonly root: string;
   readonly states: StateDirectories;
   readonly options: StorageOptions;
-  /** Of this life of this node; answers go only to its own commands. */
+  /** Identifies this run of the process. Only its own commands produce results. */
   readonly origin: number;
   /** Numbers in [0, 1), for salts. */
   readonly random: () => number;
@@ -199,12 +198,12 @@ export class LogAndState {
     return snapshot;
   }
 
-  /** The next chunk, null after the last, "aborted" when the state made room or has diverged. */
+  /** The next chunk, null after the last, or "aborted" if the state was removed or has diverged. */
   nextChunk(id: number): Uint8Array | null | "aborted" {
     return this.#corruption.divergence === null ? this.snapshots.next(id) : "aborted";
   }
 
-  /** Makes room for a snapshot beside the state; one that was begun before is given up. */
+  /** Prepares a directory for an incoming snapshot, and aborts an install that is in progress. */
   beginInstall(metadata: SnapshotMetadata, done: () => void): void {
     const begin = (): void => {
       const state = stateName((stateNumber(this.#current.state) ?? 0) + 1);
@@ -225,8 +224,8 @@ export class LogAndState {
   }
 
   /**
-   * Puts the snapshot in the place of state and log; null when it can't be installed. The state
-   * before stays readable until `snapshots.release`, and for open snapshots until the next
+   * Replaces the state and the log with the snapshot, or returns null if it can't be installed. The
+   * old state stays readable until `snapshots.release`, and for open snapshots until the next
    * `beginInstall`.
    */
   install(): StateSummary | null {
@@ -274,7 +273,7 @@ export class LogAndState {
     return this.#state.isCompactionPending || this.#state.usage?.isReading === true;
   }
 
-  /** One step of it. */
+  /** Runs one step of the background work. */
   doChores(): void {
     this.removeCompacted();
     this.#state.readUsage();

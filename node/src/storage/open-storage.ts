@@ -17,7 +17,7 @@ import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 export interface OpenStorageOptions extends StorageListeners {
   /** Must have an identity. */
   readonly directory: DataDir;
-  /** 48-bit number drawn for this life of the node; the command headers carry it. */
+  /** A random 48-bit number that identifies this run of the process in command headers. */
   readonly origin: number;
   /** Maximum JavaScript heap of the writer thread. Left out: V8's default. */
   readonly heapBytes?: number;
@@ -25,6 +25,7 @@ export interface OpenStorageOptions extends StorageListeners {
   readonly rocks?: RocksOptions;
 }
 
+/** A member's running storage, and what it found on disk. */
 export interface OpenedStorage {
   readonly storage: Storage;
   readonly recovered: Recovered;
@@ -42,8 +43,8 @@ const THREAD_URL = new URL(
 type Opened = Extract<WriterResponse, { readonly type: "opened" }>;
 
 /**
- * @throws StorageError CORRUPT, WRONG_IDENTITY, UNSUPPORTED_FORMAT, DISK_FULL, IO: what was found
- * on the disk cannot be served
+ * Starts the writer thread, and resolves once it has recovered the log and the state.
+ * @throws StorageError CORRUPT, WRONG_IDENTITY, UNSUPPORTED_FORMAT, NEWER_VERSION, DISK_FULL, IO
  */
 export async function openStorage(setup: OpenStorageOptions): Promise<OpenedStorage> {
   const { directory, onFatal, onTiming, onNotice } = setup;

@@ -1,7 +1,4 @@
-/**
- * Limits and sizes of the storage layer, with their defaults; the configuration may change
- * them.
- */
+/** The limits and sizes of the storage layer, in bytes, and their defaults. */
 import {
   type HashSecret,
   HISTORY_SEGMENT_DEFAULTS,
@@ -9,30 +6,27 @@ import {
 } from "../mvcc/index.ts";
 
 export interface StorageOptions extends HistorySegmentLimits {
-  /** A log segment is closed at this size and the next one begun. */
+  /** Size at which a new log segment starts. */
   readonly segmentBytes: number;
-  /** The log is trimmed when its files have more. */
+  /** Size of the log's files above which the log is trimmed. */
   readonly logBytesMax: number;
-  /** The history is compacted when it has more. */
+  /** Size of the history above which it is compacted. */
   readonly historyBytesMax: number;
-  /** With less free disk space, a compaction frees its space at once instead of by and by. */
+  /** With less free disk space, a compaction flushes the engine to free its space immediately. */
   readonly freeBytesLow: number;
-  /** A snapshot is installed only while so much disk space is free. */
+  /** Free disk space that a snapshot install must leave. */
   readonly freeBytesMin: number;
-  /**
-   * A segment grows by so many zeros at a time (docs/adr/0001-segmented-log.md has the
-   * stats).
-   */
+  /** A segment grows by this many zeros at a time (docs/adr/0001-segmented-log.md). */
   readonly zeroFillBytes: number;
-  /** Entry bytes in one group commit; waiting appends beyond it go into the next one. */
+  /** Maximum size of the entries in one group commit. */
   readonly groupBytesMax: number;
-  /** Entry bytes handed to the state machine at once; what was committed beyond it comes after. */
+  /** Maximum size of the entries that the state machine gets at once. */
   readonly applyBytesMax: number;
-  /** Appended entries kept in memory until they are applied; older ones are read from the log. */
+  /** Size of the cache of unapplied entries. Older ones are read from the log. */
   readonly tailBytesMax: number;
-  /** The state is brought to the disk, beside other work, each time it has grown by so much. */
+  /** Bytes written to the state between two background syncs. */
   readonly writeBackBytes: number;
-  /** Records kept in memory for commands that overwrite them. */
+  /** Size of the cache of recently written records. */
   readonly recordCacheBytes: number;
   /** Set by simulations, whose runs must repeat. By default each process draws its own. */
   readonly hashSecret?: HashSecret;

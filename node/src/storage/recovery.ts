@@ -1,7 +1,7 @@
 /**
- * Brings log and state together at start. After a crash the state may be behind the log (it is
- * written without a sync and applied again) and, right after a snapshot was installed, ahead of a
- * log that was not reset yet. Everything else is damage, and rejected with both names.
+ * Reconciles the log and the state at startup. After a crash, the state may be behind the log,
+ * because it is written without a sync. Right after a snapshot install, it may be ahead of a log
+ * that wasn't reset yet. Any other disagreement is corruption.
  */
 
 import type { StateMachine } from "../mvcc/index.ts";
@@ -33,8 +33,8 @@ export function checkInstalled({ member, current, state }: CheckedFiles): void {
 }
 
 /**
- * Finishes a snapshot install that a crash cut short after its commit point: the log gives way to
- * the snapshot unless it holds the snapshot's last entry.
+ * Finishes a snapshot install that a crash interrupted after its commit point. The log is reset
+ * unless it has the snapshot's last entry (Raft paper, §7).
  */
 export function finishInstall(files: Files, found: FoundOnDisk): CurrentState {
   const { member, current, log } = found;

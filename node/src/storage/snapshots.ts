@@ -1,22 +1,22 @@
 /**
- * The snapshots of the state that are being read, and the state that the last install replaced: it
- * stays while anything reads from it, at most until the next install needs its space. So the disk
- * never holds more than two states.
+ * Tracks the snapshots that are being sent or installed, and the state that the last install
+ * replaced. That state is kept while it has readers, but only until the next install needs its
+ * space, so the disk never holds more than two states.
  */
 import { type Engine, type SnapshotExport, SnapshotImport, StorageError } from "../mvcc/index.ts";
 import type { SnapshotMetadata } from "../raft/index.ts";
 import type { StateSummary } from "../replica/index.ts";
 
 /**
- * Where states live: one engine per `state-<n>`. Callbacks instead of promises, so that the
- * simulator's twin responds within the call and a simulated store needs no event loop.
+ * A member's state directories, with one engine per `state-<n>`. The methods take callbacks, so
+ * that the simulator's fake can respond synchronously.
  */
 export interface StateDirectories {
   /** Opens a state for writing, made when missing. Errors go to the owner's fatal handler. */
   open(name: string, done: (engine: Engine) => void): void;
   /** Closes an engine; `done` when its files may be removed. */
   close(engine: Engine, done: () => void): void;
-  /** Closes an engine and removes its state, which nobody needs any more. */
+  /** Closes an engine and deletes its directory. */
   discard(engine: Engine, name: string, done: () => void): void;
   /** Removes a state that is not open; nothing when it is absent. */
   remove(name: string): void;
@@ -26,11 +26,6 @@ export interface StateDirectories {
   freeBytes(): number;
 }
 
-/**
- * A snapshot on its way into a state of its own, beside the one in force. Until it is installed, it
- * needs disk space for a second state. When there is too little, it is rejected, and the member
- * goes on with the state that it has. A full disk would end the process, again at each new attempt.
- */
 export interface InstallationSetup {
   readonly states: Pick<StateDirectories, "freeBytes">;
   /** Disk space that an installation leaves. */
@@ -46,6 +41,11 @@ export interface InstallationTarget {
   readonly metadata: SnapshotMetadata;
 }
 
+/**
+ * An incoming snapshot, which is written to a second state next to the current one. If the disk is
+ * too full for that, the snapshot is rejected and the member keeps its state. Filling the disk
+ * would crash the process on every attempt.
+ */
 export class Installation implements InstallationTarget {
   readonly engine: Engine;
   readonly state: string;
@@ -61,12 +61,12 @@ export class Installation implements InstallationTarget {
     this.#import = new SnapshotImport(engine, metadata);
   }
 
-  /** @returns false when the chunk is damaged or out of order, or the disk has no room for it */
+  /** @returns false if the chunk is damaged or out of order, or the disk is too full */
   write(chunk: Uint8Array): boolean {
     return this.#ifItFits(() => this.#import.write(chunk)) ?? false;
   }
 
-  /** @returns null when the snapshot isn't complete, or the disk has no room for it */
+  /** @returns null if the snapshot is incomplete, or the disk is too full */
   finish(): StateSummary | null {
     const summary = this.#ifItFits(() => this.#import.finish());
     // RocksDB merges the new files meanwhile, which needs their size once more.
@@ -115,7 +115,7 @@ export class OpenSnapshots {
     this.#exports.set(id, { snapshot, engine });
   }
 
-  /** The next chunk, null after the last, "aborted" when the state had to make room. */
+  /** The next chunk, null after the last, or "aborted" if the state was removed. */
   next(id: number): Uint8Array | null | "aborted" {
     const open = this.#exports.get(id);
     return open === undefined ? "aborted" : open.snapshot.next();
@@ -126,7 +126,7 @@ export class OpenSnapshots {
     this.#discardReplaced(done);
   }
 
-  /** An install has put another state in the place of this one. */
+  /** Records that an install has replaced this state. */
   replaced(engine: Engine, name: string): void {
     this.#replaced = { engine, name, isReleased: false };
   }

@@ -1,9 +1,11 @@
 /**
- * The physical half of a compaction: removes what no read at or after the compact revision can see.
- * The logical half was decided through the log and took effect at once. This half waits a little,
- * so that open watches and committed transactions can finish their reads. Almost everything goes by
- * range tombstones, whose cost does not depend on how much there is. Values that have rows of their
- * own are deleted one by one, some in each step. What a crash leaves half done is done again.
+ * Physical compaction: deletes the history that no read at or after the compact revision can see
+ * (etcd's `scheduleCompaction`). The compact command itself takes effect when it is applied. The
+ * deletion is delayed a little, so that open watches and committed transactions can finish their
+ * reads.
+ *
+ * Range tombstones delete almost everything, at a constant cost. Detached values are deleted one by
+ * one, a few in each step. After a crash, the interrupted work is repeated.
  */
 import {
   eventKey,
@@ -44,7 +46,7 @@ export function removeCompacted(
   const { removedRevision } = stats;
   const target = removableUpTo(stats, keepFrom);
   if (target > stats.retainedRevision) {
-    // First, so that a reader that misses a row can tell why.
+    // Written first, so that a reader that misses a row can find out why.
     stats.retainedRevision = target;
     effects.write({ sync: false });
   }
@@ -60,7 +62,7 @@ export function removeCompacted(
       keyOf({ revision: target, sub: 0 }),
     );
   }
-  // Last, for a crash: what these stats say is removed is.
+  // Written last, so that the stats never claim too much after a crash.
   stats.removedRevision = target;
   effects.write({ sync: false });
 }

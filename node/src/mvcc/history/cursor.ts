@@ -1,8 +1,7 @@
 /**
- * Walks the superseded versions of a range of keys in one segment that have rows of their own. For
- * each key that had a record at a revision, it gives the newest of these rows that is no newer, or
- * one that is: then `PastVersions` goes back from there. A key with a long history costs one seek,
- * not a walk over its versions.
+ * Iterates over the superseded records of a key range in one history segment, except packed ones.
+ * For each key that existed at a revision, it returns the version at that revision or a newer one,
+ * from which `PastVersions` goes back. A key with a long history costs one seek.
  */
 import {
   decodeHistoryKey,
@@ -26,7 +25,7 @@ export class HistoryCursor implements RowSource {
   readonly #rows: EngineIterator;
   readonly #past: PastVersions;
   readonly #revision: Revision;
-  /** Rows per crossing; versions beyond them are skipped by a seek. */
+  /** Rows per engine call. A seek skips further versions of the same key. */
   readonly #rowsMax: number;
   #batch: readonly EngineRow[] = [];
   #at = 0;

@@ -1,8 +1,9 @@
 /**
- * The segments of the history (kv/key-space.ts): when the next one begins, and which of them a
- * reader or a compaction has to look at. A segment goes as a whole once nothing in it can be read
- * any more, in one step and without a look at its rows. Where segments are cut is no part of the
- * replicated state: replicas may differ in it.
+ * The history is split into segments by revision (kv/key-space.ts). This file decides when a new
+ * segment starts, tracks their sizes, and finds the segments that a read or a compaction needs.
+ *
+ * A segment is deleted as a whole, without reading its rows, once none of them is visible. The
+ * boundaries aren't replicated, so they may differ between members.
  */
 
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
@@ -20,15 +21,9 @@ import type { Engine, EngineIterator } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 import { HISTORY_SIZES_KEY } from "../meta.ts";
 
-/**
- * How large each segment of the history is, so that the history can be limited in bytes. One row
- * holds all sizes. It is written now and then: a crash may lose the count of the last megabyte.
- *
- *   version (1), then for each segment, oldest first: first revision u64, bytes u64
- */
 const FORMAT_VERSION = 1;
 const ENTRY_BYTES = 16;
-/** The row is written when so many bytes were added since the last time. */
+/** The row is rewritten after the history has grown by this much. */
 const NOTED_EVERY_BYTES = 1024 * 1024;
 
 interface HistorySegmentSize {
@@ -36,6 +31,12 @@ interface HistorySegmentSize {
   bytes: number;
 }
 
+/**
+ * The size of each segment, which is needed to limit the history in bytes. One row stores all
+ * sizes. It isn't written with every batch, so a crash may lose the count of the last megabyte.
+ *
+ *   version (1), then for each segment, oldest first: first revision u64, bytes u64
+ */
 export class HistorySizes {
   /** Oldest first. */
   #segments: HistorySegmentSize[];
@@ -128,26 +129,27 @@ function decodeSizes(row: Uint8Array): HistorySegmentSize[] {
   return segments;
 }
 
+/** A new segment starts when the current one reaches either limit. */
 export interface HistorySegmentLimits {
-  /** A segment has at least so many revisions, unless it has its bytes before. */
+  /** Revisions per segment. */
   readonly historySegmentRevisions: number;
-  /** A segment has at least so many bytes, unless it has its revisions before. */
+  /** Bytes per segment. */
   readonly historySegmentBytes: number;
 }
 
-/** No smaller: each segment costs a read in the past a seek. */
+/** Smaller segments would slow down historical reads, which seek once in each segment. */
 export const HISTORY_SEGMENT_DEFAULTS: HistorySegmentLimits = {
   historySegmentRevisions: 131_072,
   historySegmentBytes: 32 * 1024 * 1024,
 };
 
 /**
- * A segment may also have this part of all that is there, so that a history that is never compacted
- * has some dozens of segments and not thousands: each is one more seek of a read in the past.
+ * The limits grow to a quarter of the whole history, so that a history that is never compacted has
+ * dozens of segments rather than thousands.
  */
 const PART_OF_WHOLE = 4;
 
-/** The segment that what is superseded now goes to. */
+/** The segment that receives newly superseded records. */
 export class CurrentSegment {
   readonly sizes: HistorySizes;
   readonly #limits: HistorySegmentLimits;
@@ -170,8 +172,8 @@ export class CurrentSegment {
   }
 
   /**
-   * Its first revision, for what `kept.revision` supersedes. Ask once at each new revision: all
-   * that one revision supersedes must be in one segment.
+   * Starts a new segment if this one is full. Call it once per revision, because everything that
+   * one revision supersedes must be in one segment.
    */
   advance(kept: HistorySegmentWindow): void {
     const isFull =
@@ -224,7 +226,7 @@ export class CurrentSegment {
   }
 }
 
-/** What of the past is kept. */
+/** The range of revisions that can be read. */
 export interface HistorySegmentWindow {
   readonly revision: Revision;
   readonly compactRevision: Revision;
@@ -239,7 +241,7 @@ function newestSegment(engine: Engine): Revision | null {
   }
 }
 
-/** The segment of the next row of the history; null behind it. */
+/** The segment of the next history row; null after the last row. */
 function nextSegment(path: string, rows: EngineIterator): Revision | null {
   const [row] = rows.next(1);
   if (row === undefined || row.key[0] !== TAG_HISTORY) return null;

@@ -1,14 +1,14 @@
 /**
- * The keys of a range as a reader at one revision sees them, in order: current records that are old
- * enough, merged with the superseded versions from the history. Reads in small batches; a step that
- * found nothing in its share says so, so that a long search need not block its thread.
+ * Cursors over the keys of a range at one revision, in key order: the current records, merged with
+ * superseded versions from the history. A cursor reads small batches and returns after a batch
+ * without a match, so that a long search doesn't block the thread.
  */
 import { currentKey, decodeRecord, type Revision, type StoredRecord } from "../../kv/index.ts";
 import type { EngineIterator, EngineRow } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 import type { StoredRow } from "./records.ts";
 
-/** A row; null at the end; undefined: nothing in this share, call again, later. */
+/** A row, null at the end, or undefined if this batch had no match and the caller should retry. */
 export type Step = StoredRow | null | undefined;
 
 export interface RowSource {
@@ -34,7 +34,7 @@ export class CurrentCursor implements RowSource {
   #batch: readonly EngineRow[] = [];
   #at = 0;
 
-  /** @param rows over current records, placed at the first; the caller closes it */
+  /** @param rows over current records, positioned at the first; the caller closes it */
   constructor(
     path: string,
     rows: EngineIterator,
@@ -85,9 +85,8 @@ export class CurrentCursor implements RowSource {
 }
 
 /**
- * Current records and segments of the history as one. Of those that have a key the first one
- * counts: current records are newer than history, and what a newer history segment superseded is
- * newer too.
+ * Merges current records and history segments. If several sources have a key, the first one wins,
+ * because the sources are ordered from newest to oldest.
  */
 export class MergedRows implements RowSource {
   readonly #sources: readonly RowSource[];

@@ -1,10 +1,15 @@
-/** Gathers one page of a scan within its limits, and counts on when that was asked for. */
+/**
+ * Builds one page of a scan within its limits, and counts the remaining keys if requested.
+ *
+ * With a delimiter, keys that share a prefix up to the delimiter form one group, like S3's
+ * `CommonPrefixes`. The scan reads the first key of each group and seeks past the rest.
+ */
 import { prefixEnd, valueBytes } from "../../kv/index.ts";
 import type { KeyGrouping, ScanRequest } from "../../replica/index.ts";
 import type { RowSource } from "./cursors.ts";
 import type { StoredRow } from "./records.ts";
 
-/** What all keys of the group of `key` begin with; null: the key stands for itself. */
+/** The common prefix of the key's group; null if the key is in no group. */
 export function groupOf(key: Uint8Array, grouping: KeyGrouping): Uint8Array | null {
   const { delimiter, prefixBytes } = grouping;
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
@@ -19,7 +24,7 @@ export function afterGroup(group: Uint8Array): Uint8Array | null {
   return end.length === 0 ? null : end;
 }
 
-/** Seeking past a group can take so many times as long as reading the next row. */
+/** A seek past a group costs about as much as reading this many rows. */
 const ROWS_PER_SKIP = 8;
 
 const NO_VALUE = new Uint8Array(0);
@@ -31,7 +36,7 @@ interface Page {
   readonly count: number;
 }
 
-/** Reads a page in turns, between which other work runs. */
+/** Reads a page in time slices, between which other work runs. */
 export async function readPage(
   request: ScanRequest,
   rows: RowSource,

@@ -1,8 +1,7 @@
 /**
- * Counts the keys under some prefixes, and their bytes, while they change. Each prefix is read once
- * from its beginning to its end, some rows at a time. A change of a key that was read is added at
- * once; others are found when it's their turn. So the stats are exact, whatever happens
- * meanwhile. They are this node's own: nothing that is replicated may depend on them.
+ * Counts the keys and bytes under some prefixes, for quotas. Each prefix is scanned once, in steps.
+ * Changes to keys that the scan has passed are counted immediately, so the result is exact despite
+ * concurrent writes. The counts are local: nothing replicated may depend on them.
  */
 import {
   currentKey,
@@ -15,7 +14,7 @@ import {
 import type { Engine } from "../engine.ts";
 import { currentRecords } from "./records.ts";
 
-/** Stats of each prefix: keys and bytes. */
+/** Numbers per prefix in `PrefixUsage.stats`: keys and bytes. */
 export const USAGE_STATS = 2;
 
 interface Counted {
@@ -71,7 +70,7 @@ export class PrefixUsage {
     if (counted === undefined || counted.next === null) return;
     const [start, end] = [currentKey(counted.next), prefixEnd(currentKey(counted.prefix))];
     let rows = 0;
-    // With the one behind them, where the next step begins.
+    // One extra row shows where the next step starts.
     for (const { key, record } of currentRecords(this.#engine, { start, end }, rowsMax + 1)) {
       if (rows === rowsMax) {
         counted.next = Uint8Array.from(key);

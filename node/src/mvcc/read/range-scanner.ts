@@ -1,7 +1,7 @@
 /**
- * Reads one page of a range, as of the latest or any earlier revision, in turns that let other work
- * run. The current records come first, then the history: what leaves the first has arrived in the
- * second, and what the second may have lost to a compaction is asked for afterwards.
+ * Reads one page of a range at any revision (etcd's `Range`), in time slices that let other work
+ * run. It opens the current records before the history, so it can't miss a record that is
+ * superseded in between. Afterwards it checks that the revision wasn't compacted meanwhile.
  */
 import { setImmediate } from "node:timers/promises";
 import {
@@ -23,6 +23,7 @@ import { findRecentDeletes, RecentDeletes } from "./recent-deletes.ts";
 import { attachValues, countWithin, type StoredRow } from "./records.ts";
 import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
 
+/** How much a scan reads before it yields to the event loop. */
 export interface ReaderOptions {
   /** Rows that a scan reads before it lets other work run. */
   readonly rowsPerTurn: number;
@@ -31,8 +32,8 @@ export interface ReaderOptions {
   /** Rows that the history segments of a scan together read at a time. */
   readonly historyRows: number;
   /**
-   * Up to so many bytes of events since its revision, a scan reads those instead of the history
-   * segments.
+   * A historical scan uses the events since its revision instead of the history segments, if they
+   * take at most this many bytes.
    */
   readonly recentEventBytes: number;
   /** Lets other work run. */
@@ -49,7 +50,7 @@ export const READER_DEFAULTS: ReaderOptions = {
 
 /** Rows that a history segment reads at a time at least. */
 const HISTORY_ROWS_MIN = 4;
-/** A row of the past can take so many steps to find (see `PastVersions`). */
+/** Maximum number of steps to find a historical row (see `PastVersions`). */
 const STEPS_PER_PAST_ROW = 8;
 
 /** About what an event takes with a short key. */
@@ -69,7 +70,7 @@ export class RangeScanner {
   readonly #options: ReaderOptions;
   readonly #assertOpen: () => void;
 
-  /** @param assertOpen throws once the reader is closed; asked after each turn */
+  /** @param assertOpen throws if the reader is closed; called after each time slice */
   constructor(views: StateViews, options: ReaderOptions, assertOpen: () => void) {
     this.#views = views;
     this.#options = options;
@@ -169,7 +170,7 @@ export class RangeScanner {
     return { type: "page", revision, ...page };
   }
 
-  /** Rows with their values, read in turns; null when one is gone. */
+  /** Reads the detached values of the rows, in time slices. Returns null if one is missing. */
   async #complete(rows: readonly StoredRow[]): Promise<readonly KeyValue[] | null> {
     const complete: KeyValue[] = [];
     while (complete.length < rows.length) {

@@ -1,6 +1,7 @@
 /**
- * Reads the values that are not in their records' rows. A reader finds the record first and the
- * value second; in between, the record may be superseded and a compaction may remove the value.
+ * Reads current records, and the detached values that are too large for a record's row. A reader
+ * gets the record first and the value second. In between, the record may be superseded and a
+ * compaction may delete the value.
  */
 import {
   decodeRecord,
@@ -13,7 +14,10 @@ import {
 import type { Engine } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 
-/** @param range of stored keys. @throws StorageError CORRUPT */
+/**
+ * Iterates over the current records in a range of stored keys.
+ * @throws StorageError CORRUPT
+ */
 export function* currentRecords(
   engine: Engine,
   range: KeyRange,
@@ -38,11 +42,11 @@ export interface StoredRow {
   readonly record: StoredRecord;
 }
 
-/** Time for one crossing on the thread that serves requests: the rest is read in a later turn. */
+/** Time limit for one engine call on the main thread. The rest is read in a later time slice. */
 export const READ_MS_MAX = 10;
 
 /**
- * The records of `rows` with their values, in one crossing; undefined where the value is gone. When
+ * The records of `rows` with their values, in one engine call; undefined where the value is gone. When
  * the disk is slow, only those of the first rows, one at least. A re-encryption may have replaced a
  * value meanwhile, so its length can differ from what its record says.
  */
@@ -66,7 +70,7 @@ export function attachValues(
   });
 }
 
-/** How many of `records`, from the first, have values of `bytesMax` together; at least one. */
+/** The number of leading records whose values fit in `bytesMax`; at least one. */
 export function countWithin(
   records: readonly (StoredRecord | undefined)[],
   bytesMax: number,

@@ -1,9 +1,9 @@
 /**
- * Reads the applied state on the thread that serves requests, over an engine that another thread
- * writes. It must never write. Reads are consistent by construction: one crossing or one iterator
- * sees one state, and where two are needed (the current records, then the history) the order makes
- * a change in between harmless: what leaves the first has arrived in the second, and what the
- * second may have lost to a compaction is asked for afterwards.
+ * Reads the applied state on the main thread while the writer thread changes it. It never writes.
+ *
+ * One engine call or one iterator sees one consistent state. A read that needs two views opens the
+ * current records before the history, so it can't miss a record that is superseded in between.
+ * Afterwards it checks that the revision wasn't compacted meanwhile.
  */
 import {
   currentKey,
@@ -46,63 +46,16 @@ import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scann
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
-/** Rows that are read at a time. */
-const ROWS_MAX = 1000;
 
-/** The first `max` rows of a range. */
-export function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
-  const rows = engine.iterate(range);
-  const found: EngineRow[] = [];
-  try {
-    while (found.length < max) {
-      const batch = rows.next(Math.min(max - found.length, ROWS_MAX));
-      if (batch.length === 0) break;
-      found.push(...batch);
-    }
-  } finally {
-    rows.close();
-  }
-  return found;
-}
 
-/** Reads events in order, and never a part of a revision: a watch must not split one. */
-interface EventRows {
-  /** Of the engine, for errors. */
-  readonly path: string;
-  /** At the first block that can have the events. */
-  readonly rows: EngineIterator;
-  /** The state's revision in the same view. */
-  readonly latest: Revision;
-}
 
-/** Events from `from` on, until their blocks take `bytesMax` or more. */
-export function readEvents(
-  { path, rows, latest }: EventRows,
-  from: Revision,
-  bytesMax: number,
-): EventsResult {
-  const events: (EventPlace & StoredEvent)[] = [];
-  let bytes = 0;
-  /** The revision to end with, once there are enough bytes. */
-  let last: Revision | null = null;
-  for (;;) {
-    const [row] = rows.next(1);
-    if (row === undefined) return { type: "events", events, upTo: latest };
-    for (const event of decodeRow({ path, key: row.key }, row.value, decodeEventBlock)) {
-      if (event.revision < from) continue;
-      if (last !== null && event.revision > last) return { type: "events", events, upTo: last };
-      events.push(event);
-    }
-    bytes += row.value.length;
-    if (bytes >= bytesMax) last ??= events.at(-1)?.revision ?? null;
-  }
-}
 
-/** Values that one crossing reads for requests that came together. */
+/** Maximum size of the values that one `getMany` returns. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 const EMPTY = new Uint8Array(0);
 
+/** Implements the replica's `StateReader` port, which documents the methods. */
 export class EngineReader implements StateReader {
   readonly #engine: Engine;
   readonly #views: Readonly<Record<HistoryWindow, StateViews>>;
@@ -286,5 +239,59 @@ function historic(views: StateViews, { key, revision, current }: PastKey): Store
     return stats.compactRevision > revision ? null : versions.find(key, current);
   } finally {
     for (const rows of opened) rows.close();
+  }
+}
+
+/** Rows that are read at a time. */
+const ROWS_MAX = 1000;
+
+/** The first `max` rows of a range. */
+export function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
+  const rows = engine.iterate(range);
+  const found: EngineRow[] = [];
+  try {
+    while (found.length < max) {
+      const batch = rows.next(Math.min(max - found.length, ROWS_MAX));
+      if (batch.length === 0) break;
+      found.push(...batch);
+    }
+  } finally {
+    rows.close();
+  }
+  return found;
+}
+
+interface EventRows {
+  /** Of the engine, for errors. */
+  readonly path: string;
+  /** At the first block that can have the events. */
+  readonly rows: EngineIterator;
+  /** The state's revision in the same view. */
+  readonly latest: Revision;
+}
+
+/**
+ * Reads events from revision `from` until their blocks reach `bytesMax`. It never stops within a
+ * revision, because a watch must not split one.
+ */
+export function readEvents(
+  { path, rows, latest }: EventRows,
+  from: Revision,
+  bytesMax: number,
+): EventsResult {
+  const events: (EventPlace & StoredEvent)[] = [];
+  let bytes = 0;
+  /** The revision to end with, once there are enough bytes. */
+  let last: Revision | null = null;
+  for (;;) {
+    const [row] = rows.next(1);
+    if (row === undefined) return { type: "events", events, upTo: latest };
+    for (const event of decodeRow({ path, key: row.key }, row.value, decodeEventBlock)) {
+      if (event.revision < from) continue;
+      if (last !== null && event.revision > last) return { type: "events", events, upTo: last };
+      events.push(event);
+    }
+    bytes += row.value.length;
+    if (bytes >= bytesMax) last ??= events.at(-1)?.revision ?? null;
   }
 }

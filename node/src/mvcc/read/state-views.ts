@@ -1,6 +1,6 @@
 /**
- * Consistent views of the applied state, for readers over an engine that another thread writes:
- * rows, and the stats of the same moment that say which revisions can be read.
+ * Consistent views of the applied state while another thread writes it. Each view has the rows and
+ * the stats of one moment, so the reader knows which revisions it can read.
  */
 import type { KeyRange, Revision } from "../../kv/index.ts";
 import type { HistoryWindow, ReadFailure } from "../../replica/index.ts";
@@ -23,14 +23,14 @@ export class StateViews {
   readonly #batchBytesMax: number;
   readonly #window: HistoryWindow;
 
-  /** @param batchBytesMax bytes that a walk reads at a time */
+  /** @param batchBytesMax bytes that an iterator reads at a time */
   constructor(engine: Engine, batchBytesMax: number, window: HistoryWindow) {
     this.#window = window;
     this.engine = engine;
     this.#batchBytesMax = batchBytesMax;
   }
 
-  /** One iterator: the stats first, then placed at the range, both of the same moment. */
+  /** Opens one iterator, reads the stats with it, and then seeks to the range. */
   open(
     range: KeyRange,
     opened: Opened,
@@ -64,7 +64,7 @@ export class StateViews {
     return corrupt(this.engine.path, `a value that can be read at revision ${revision} is missing`);
   }
 
-  /** Their compact revision is where the window of these views begins. */
+  /** Decodes the stats, with the start of this view's window as the compact revision. */
   statsOf(row: Uint8Array | undefined): StateStats {
     if (row === undefined) return blankStats();
     const stats = decodeRow({ path: this.engine.path, key: STATS_KEY }, row, decodeStats);

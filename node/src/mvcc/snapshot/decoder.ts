@@ -1,6 +1,6 @@
 /**
- * Turns the chunks of a snapshot back into its rows and checks that they are complete, undamaged
- * and in order. It holds at most one incomplete row. After an error it must not be used again.
+ * Decodes the chunks of a snapshot into rows, and checks that they are complete, undamaged and in
+ * order. It holds at most one incomplete row, and rejects an oversized one before buffering it.
  */
 import { crc32 } from "node:zlib";
 import { DecodeError } from "../../codec/index.ts";
@@ -12,14 +12,11 @@ import {
   type SnapshotHeader,
 } from "./format.ts";
 
-/**
- * Cuts the row bytes of a snapshot back into rows, whatever the chunks were. Holds at most one row
- * that is not complete; a row that says it is larger than any can be is rejected before it is held.
- */
 const LENGTHS_BYTES = 8;
 /** Above the largest encrypted value that settings allow (see largest-settings.test.ts). */
 export const ROW_BYTES_MAX: number = 65 * 1024 * 1024;
 
+/** Splits a byte stream into rows, regardless of chunk boundaries. */
 export class RowStream {
   #pieces: Uint8Array[] = [];
   #held = 0;
@@ -87,6 +84,7 @@ export class RowStream {
 
 const NO_ROWS: readonly EngineRow[] = [];
 
+/** Decodes one snapshot. It must not be used again after an error. */
 export class SnapshotDecoder {
   readonly #stream = new RowStream();
   #header: SnapshotHeader | null = null;
@@ -107,7 +105,7 @@ export class SnapshotDecoder {
 
   /**
    * Takes the next chunk. @returns the rows that it completes, as views that hold until the next
-   * call. @throws DecodeError when it is damaged or out of place
+   * call. @throws DecodeError when it is damaged or out of order
    */
   push(bytes: Uint8Array): readonly EngineRow[] {
     const { kind, sequence, payload } = decodeChunk(bytes);

@@ -1,6 +1,10 @@
 /**
- * Streams the state as it was when the export was opened, however much is applied meanwhile. Reads
- * a little at a time and holds one chunk; it never changes anything.
+ * Streams the state as it was when the export was opened, one chunk at a time.
+ *
+ * A member that catches up needs all rows. A backup omits the history, which a restore would
+ * discard: superseded records and values, and events. A backup keeps the compact revision, because
+ * later log entries depend on it. Its state therefore claims a history that it lacks, and must not
+ * serve clients before `forceNewCluster` has run.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -34,13 +38,6 @@ import {
   type SnapshotHeader,
 } from "./format.ts";
 
-/**
- * Selects the rows of a snapshot. A member that catches up needs all rows. A backup omits the
- * history, which a restore would discard: superseded records and values, and events.
- *
- * A backup keeps the compact revision, because later log entries depend on it. Its state therefore
- * claims a history that it lacks, and must not serve clients before `foundCluster` has run.
- */
 const ROWS_MAX = 512;
 const HISTORY_TAGS = [TAG_HISTORY, TAG_EVENT, TAG_SUPERSEDED_VALUE, TAG_PACKED_HISTORY];
 
@@ -137,6 +134,7 @@ function emptyEventBlock(revision: Revision): EngineRow {
 const BATCHES_PER_CHUNK_MAX = 32;
 const LENGTHS_BYTES = 8;
 
+/** An open snapshot or backup, in the format of format.ts. */
 export class SnapshotExport {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;

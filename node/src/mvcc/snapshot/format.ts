@@ -1,12 +1,12 @@
 /**
- * A snapshot on its way: a stream of chunks of at most 256 KiB, each of which shows by itself that
- * it is whole and in its place.
+ * The format of a snapshot: a stream of chunks of at most 256 KiB, each with its own sequence
+ * number and checksum.
  *
  *   magic "KVS" and version (4 bytes), kind u8, sequence u32 from 0, payload length u32, payload,
  *   CRC-32 u32 of everything before it
  *
- * First a header with what the snapshot is; then rows as one stream of (key length u32, value
- * length u32, key, value), cut anywhere; last a trailer with counts and the CRC of all row bytes.
+ * The first chunk is the header. The rows follow as one stream of (key length u32, value length
+ * u32, key, value), which may be split anywhere. The trailer has counts and the CRC of all rows.
  */
 import { crc32 } from "node:zlib";
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
@@ -67,7 +67,7 @@ function chunkKind(number: number): ChunkKind {
   throw new DecodeError(`unknown kind of chunk ${number}`);
 }
 
-/** What a snapshot says of itself before its rows. */
+/** The first chunk of a snapshot. */
 export interface SnapshotHeader {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;
@@ -93,7 +93,7 @@ export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {
     .finish();
 }
 
-/** @throws DecodeError, NewerVersionError when this program can't read the snapshot's rows */
+/** @throws DecodeError, NewerVersionError when this version can't read the snapshot's rows */
 export function decodeSnapshotHeader(payload: Uint8Array): SnapshotHeader {
   const reader = new ByteReader(payload);
   const featureVersion = reader.u32();

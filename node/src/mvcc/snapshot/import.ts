@@ -1,7 +1,7 @@
 /**
- * Builds a state from the chunks of a snapshot on an engine of its own, beside the live state. The
- * meta data is written last and synced: an import that did not end leaves no state behind, only
- * rows that `StateMachine.open` rejects. A damaged or misplaced chunk ends the import for good.
+ * Builds a state from the chunks of a snapshot, in a separate engine next to the live state. The
+ * metadata is written last and synced, so `StateMachine.open` rejects the rows of an interrupted
+ * import. A damaged or out-of-order chunk fails the whole import.
  */
 import { DecodeError, NewerVersionError } from "../../codec/index.ts";
 import { TAG_END, TAG_KEY, TAG_META } from "../../kv/index.ts";
@@ -17,6 +17,7 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 /** More rows of meta data than any version writes. */
 const META_ROWS_MAX = 1024;
 
+/** Imports one snapshot or backup: call `write` for each chunk, then `finish`. */
 export class SnapshotImport {
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
@@ -45,8 +46,9 @@ export class SnapshotImport {
   }
 
   /**
-   * Takes the next chunk. @returns false when it is damaged or out of its place: the import is dead
-   * @throws StorageError NEWER_VERSION for a snapshot from the future, or when the disk rejects
+   * Adds the next chunk.
+   * @returns false if it is damaged or out of order, which fails the import
+   * @throws StorageError NEWER_VERSION, DISK_FULL, IO
    */
   write(chunk: Uint8Array): boolean {
     if (this.#isDead) return false;
@@ -54,8 +56,9 @@ export class SnapshotImport {
   }
 
   /**
-   * Verifies the whole and makes it durable. @returns null when it is not complete
-   * @throws StorageError when the disk rejects
+   * Verifies the state and makes it durable.
+   * @returns null if the snapshot is incomplete
+   * @throws StorageError DISK_FULL, IO
    */
   finish(): StateSummary | null {
     const { header, isComplete } = this.#decoder;

@@ -1,4 +1,4 @@
-/** Makes the state of another cluster that of a new one. */
+/** Verifies a state that was copied from another cluster, and makes it the state of a new one. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
@@ -67,8 +67,10 @@ export interface NewCluster {
 }
 
 /**
- * Everything before the new revision counts as compacted; the store removes it when it runs.
- * Durable when it returns. @throws StorageError
+ * Replaces the membership and raises the revision, like etcd's `--force-new-cluster` and `etcdutl
+ * snapshot restore --bump-revision --mark-compacted`. Everything before the new revision counts as
+ * compacted, and is deleted once the member runs. The result is durable on return.
+ * @throws StorageError
  */
 export function foundCluster(
   engine: Engine,

@@ -1,7 +1,4 @@
-/**
- * One growing buffer that is encoded into again and again. What is in it holds only until the next
- * `reserve`: nobody may keep a view on it.
- */
+/** Reusable buffers of the write path, which must not allocate for each command. */
 import {
   EVENT_BLOCK_FORMAT,
   EVENT_LENGTH_BYTES,
@@ -11,13 +8,12 @@ import {
 } from "../../kv/index.ts";
 import type { EngineBatch } from "../engine.ts";
 
-/**
- * What shares a row with others of its batch: events, or records that they superseded. With a row
- * of its own for each, a put had one insertion more into RocksDB's memtable, and every merge of
- * files one row more.
- */
 const BYTES_MIN = 4096;
 
+/**
+ * Packs the events or superseded records of one batch into a shared row. A row for each would cost
+ * every put another insertion into RocksDB's memtable, and every file merge another row.
+ */
 export class BatchRow {
   readonly #keyOf: (last: EventPlace) => Uint8Array;
   readonly #bytesMax: number;
@@ -27,8 +23,8 @@ export class BatchRow {
   readonly #last = { revision: toRevision(0), sub: 0 };
 
   /**
-   * @param keyOf where a row goes whose last item is at a place
-   * @param bytesMax at which a row should be closed
+   * @param keyOf returns the row's key, given the revision of its last item
+   * @param bytesMax size at which the row should be closed
    */
   constructor(keyOf: (last: EventPlace) => Uint8Array, bytesMax: number) {
     this.#keyOf = keyOf;
@@ -74,9 +70,10 @@ export class BatchRow {
   }
 }
 
-/** A larger buffer is given back after use, so that one huge value does not stay in memory. */
+/** A larger buffer is released after use, so that one huge value doesn't stay in memory. */
 const BYTES_KEPT_MAX = 4 * 1024 * 1024;
 
+/** A growing buffer for encoding. Views on it are valid only until the next `reserve`. */
 export class ScratchBuffer implements Scratch {
   #bytes = new Uint8Array(BYTES_MIN);
   #view = new DataView(this.#bytes.buffer);
@@ -91,7 +88,7 @@ export class ScratchBuffer implements Scratch {
     return this.#view;
   }
 
-  /** Makes room for `count` bytes from offset 0. */
+  /** Ensures a capacity of `count` bytes. */
   reserve(count: number): this {
     const isTooLarge = this.#bytes.length > BYTES_KEPT_MAX && count <= BYTES_KEPT_MAX;
     if (count > this.#bytes.length || isTooLarge) {
@@ -104,8 +101,8 @@ export class ScratchBuffer implements Scratch {
   }
 
   /**
-   * The bytes from `start` to `end`, for the moment. `use` numbers what they are for: records of
-   * one kind are often equally long, and then the last one's slice is given again, not made again.
+   * A temporary view from `start` to `end`. `use` identifies the call site: its records often have
+   * equal lengths, and then the previous view is reused.
    */
   slice(use: number, start: number, end: number): Uint8Array {
     const last = this.#slices[use];

@@ -1,6 +1,6 @@
 /**
- * Ids of idempotency records in memory, numbered in order. Whether a write is a repetition would
- * otherwise cost a look-up on disk for each one, and a row of its own for each id.
+ * An in-memory hash table of the IDs of idempotency records. Without it, every idempotent write
+ * would need a disk lookup, and every ID its own row.
  */
 import { drawHashSecret, keyedHash } from "./keyed-hash.ts";
 
@@ -8,7 +8,7 @@ const ID_BYTES = 16;
 /** Enough for tests and idle clusters. */
 const CAPACITY_FIRST = 1_024;
 
-/** Places are numbers of records, modulo the capacity. Links are places plus one; 0: none. */
+/** A record's slot is its number modulo the capacity. A link is a slot plus one, or 0 for none. */
 interface Table {
   readonly capacity: number;
   readonly ids: Uint8Array;
@@ -69,7 +69,7 @@ export class IdempotencyIndex {
     let link = latest[this.#hash(id)] ?? 0;
     while (link > 0) {
       if (this.#isAt(link - 1, id)) {
-        // Records from `first` on fill the places in a circle.
+        // The records from `first` on fill the slots as a ring.
         return this.#first + ((link - 1 - (this.#first % capacity) + capacity) % capacity);
       }
       link = earlier[link - 1] ?? 0;
@@ -77,7 +77,7 @@ export class IdempotencyIndex {
     return null;
   }
 
-  /** @throws RangeError when there are as many as there can be */
+  /** @throws RangeError if the index is full */
   add(id: Uint8Array, atMs: number): void {
     if (this.size === this.#table.capacity) this.#grow();
     this.#put(id, atMs);
@@ -116,7 +116,7 @@ export class IdempotencyIndex {
   #grow(): void {
     const old = this.#table;
     const end = this.#next;
-    if (old.capacity === this.#capacityMax) throw new RangeError(`${this.size} ids are all`);
+    if (old.capacity === this.#capacityMax) throw new RangeError(`index full: ${this.size} IDs`);
     this.#table = tableOf(this.#capacityMax);
     this.#next = this.#first;
     while (this.#next < end) {

@@ -1,7 +1,7 @@
 /**
- * HalfSipHash-1-3, for tables of keys that clients choose. Whoever doesn't know the secret can't
- * find keys with one hash, which would make a look-up search all of them. The secret and the hashes
- * never leave the process: replicas have different ones, and nothing replicated may depend on them.
+ * HalfSipHash-1-3 (Aumasson and Bernstein), for hash tables whose keys clients choose. Without the
+ * secret, a client can't construct colliding keys (hash flooding). Each process has its own secret,
+ * so nothing replicated may depend on the hashes.
  */
 import { randomBytes } from "node:crypto";
 

@@ -1,10 +1,10 @@
 /**
- * Effects of applied commands on their way into one atomic batch: what later commands of the same
- * batch read, the rows to write and the rolling hash. Owns no policy: when to write is the state
- * store's decision. Nothing is visible to readers before `write`.
+ * Collects the effects of applied commands in one atomic batch and updates the state hash, like
+ * etcd's `TxnWrite`. Later commands of the batch see the effects; readers don't before `write`. The
+ * `StateMachine` decides when to write.
  *
- * Hot: one put of 256 bytes has about ten microseconds for everything. Rows are encoded into one
- * buffer that is used again, because the batch copies; records in the overlay are views on entries.
+ * This is a hot path: a put of 256 bytes takes about ten microseconds in all. Rows are encoded into
+ * one reused buffer, which the batch copies. Records in the overlay are views on log entries.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -72,7 +72,7 @@ import { PendingLeases } from "./pending-leases.ts";
 import { RecordOverlay } from "./record-overlay.ts";
 import { SupersededRecords } from "./superseded-records.ts";
 
-/** First bytes of what is hashed for effects that are no events (whose first byte is a tag). */
+/** The first hashed byte of each effect that isn't an event. An event starts with its tag. */
 export const hashMarks = {
   compaction: 0x43,
   settings: 0x46,
@@ -84,15 +84,15 @@ export const hashMarks = {
 } as const;
 
 export interface EffectsOptions extends HistorySegmentLimits {
-  /** Records kept in memory for those that overwrite them. */
+  /** Size of the cache of recently written records. */
   readonly recordCacheBytes: number;
   /** Keeps clients from choosing keys that are slow to look up. */
   readonly hashSecret: HashSecret;
-  /** A row of events is closed at this size, so that no reader has to take in a huge one. */
+  /** Size at which a row of events is closed, which bounds what a reader must load. */
   readonly eventBlockBytes: number;
-  /** As `eventBlockBytes`, for superseded records: each step into the past reads such a row. */
+  /** The same for a row of superseded records. Each step back in the history reads one. */
   readonly packedHistoryBytes: number;
-  /** Changes of one revision whose old records are packed: a reader looks through all of them. */
+  /** Maximum number of old records that one revision packs. A reader searches them linearly. */
   readonly packedChangesMax: number;
   /** Rows that a range delete reads at a time. */
   readonly rangeRowsMax: number;
@@ -151,7 +151,7 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#settings;
   }
 
-  /** The state that was found has these settings. */
+  /** Adopts settings without writing them. */
   follow(settings: ClusterSettings): void {
     this.#settings = settings;
     this.#segment.follow(settings);
@@ -182,7 +182,7 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#batch.bytes + this.#events.bytes + this.#superseded.bytes;
   }
 
-  /** Reads what is not in memory in one crossing, for the `get`s that follow. */
+  /** Loads uncached records in one engine call, for the `get`s that follow. */
   prefetch(keys: readonly Uint8Array[]): void {
     const missing = keys.filter((key) => this.#overlay.find(key) === undefined);
     if (missing.length === 0) return;
@@ -274,7 +274,10 @@ export class PendingEffects implements StateView, EffectSink {
     this.#overlay.delete(key);
   }
 
-  /** It stays where it is, in its record or in a row of its own: readers may be looking for it. */
+  /**
+   * Replaces the value in place, attached or detached as before, because readers may expect it
+   * there.
+   */
   replaceValue(key: Uint8Array, value: Uint8Array, previous: StoredRecord): void {
     this.#hashMarked(hashMarks.reencrypted, key);
     this.#hash(value);
@@ -361,7 +364,7 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#segment.dead(this.#engine, this.#retained);
   }
 
-  /** They are removed. */
+  /** Records that the dead segments were deleted. */
   forgetCompacted(): void {
     this.#segment.forgetCompacted(this.#retained);
   }
@@ -403,7 +406,7 @@ export class PendingEffects implements StateView, EffectSink {
     return record;
   }
 
-  /** Room for every row of one change: event, record, key, history. */
+  /** Reserves buffer space for all rows of one change: event, record, key and history. */
   #reserve(
     key: Uint8Array,
     record: StoredRecord,

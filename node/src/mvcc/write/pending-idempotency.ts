@@ -1,7 +1,7 @@
 /**
- * What is remembered of writes with idempotency keys, while commands are applied. Which records are
- * forgotten when is part of the replicated state: all replicas must agree on whether a write is a
- * repetition. So it depends on nothing but the commands, and time is that of their leaders.
+ * Stores and expires idempotency records while commands are applied (compare the client sessions of
+ * the Raft thesis, §6.3). All members must agree on whether a write is a duplicate, so expiry
+ * depends only on the commands and on their leaders' timestamps.
  */
 import {
   type CommandResult,
@@ -24,11 +24,11 @@ import {
 } from "../meta.ts";
 import { IdempotencyIndex } from "./idempotency-index.ts";
 
-/** All replicas must have the same ones. */
+/** Must be the same on all members. */
 export interface IdempotencyLimits {
-  /** A record is forgotten when it's older than this, and others are made. */
+  /** An older record expires when another one is added. */
   readonly recordMsMax: number;
-  /** With more records, the oldest is forgotten earlier. Each takes 32 bytes of memory. */
+  /** Beyond this number, the oldest record expires early. Each takes 32 bytes of memory. */
   readonly recordsMax: number;
 }
 
@@ -38,9 +38,8 @@ export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
 };
 
 /**
- * Records that one write forgets at most. The first write after a quiet hour would otherwise forget
- * hundreds of thousands, and nothing else would be written meanwhile. As for the limits, all
- * replicas must have the same.
+ * Maximum number of records that one write expires. Otherwise the first write after a quiet hour
+ * would expire hundreds of thousands and stall all others. Must be the same on all members.
  */
 export const FORGOTTEN_AT_ONCE = 16;
 
@@ -55,7 +54,7 @@ export class PendingIdempotency {
   readonly #index: IdempotencyIndex;
   /** The latest time of a leader at which a record was made. Never goes backwards. */
   #clockMs: number;
-  /** Encoded records of the latest block, which may have room for more. */
+  /** The encoded records of the latest block, which may not be full. */
   #block: Uint8Array[];
   #hasNews = false;
 
@@ -107,7 +106,7 @@ export class PendingIdempotency {
     this.#batch.put(recordBlockKey(this.#index.next - 1), encodeRecordBlock(this.#block));
   }
 
-  /** Makes room for one more. */
+  /** Expires old records, and at least one if the index is full. */
   #forgetOldest(): void {
     const index = this.#index;
     const { recordsMax, recordMsMax } = this.#limits;

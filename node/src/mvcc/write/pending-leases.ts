@@ -1,6 +1,6 @@
 /**
- * Leases while commands are applied: as earlier commands of the same batch left them, and the rows
- * that say which keys they have. Each change of a key's lease has to go through `move`.
+ * The leases as the commands of the current batch left them, and the index from leases to their
+ * keys. Every change of a key's lease must go through `move`.
  */
 import {
   currentKey,
@@ -23,7 +23,7 @@ import type { LeaseChange } from "../../replica/index.ts";
 import type { Engine, EngineBatch } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 
-/** All that is to be said is in the key. */
+/** A placeholder: the row's key has all the information. */
 const HAS_LEASE = Uint8Array.of(1);
 const NO_ROW = new Uint8Array(0);
 /** Rows that are read at a time to count leases. */
@@ -158,7 +158,7 @@ export class PendingLeases {
   }
 }
 
-/** No row has their number: there are few enough to count. */
+/** The count isn't stored, because the number of leases is limited. */
 function countLeases(engine: Engine): number {
   const rows = engine.iterate({ ...tagRange(TAG_LEASE), values: false });
   try {

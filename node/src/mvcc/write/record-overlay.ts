@@ -1,7 +1,7 @@
 /**
- * Current records while commands are applied: first as earlier commands of the same batch left
- * them, then from the cache of those written last. Keys are compared as bytes and hashed once;
- * strings of them would be made, hashed and interned for each command.
+ * The current records as a command sees them: first the changes of the current batch, then a cache
+ * of recently written records. Keys are hashed once and compared as bytes, which is cheaper than
+ * converting each to a string.
  */
 import {
   readRecord,
@@ -12,15 +12,6 @@ import {
 } from "../../kv/index.ts";
 import { type HashSecret, keyedHash } from "./keyed-hash.ts";
 
-/**
- * Records that were written last, so that an overwrite need not look up what it supersedes: that
- * took a quarter of the writing thread's time. One flat buffer, filled as a ring, and one array of
- * positions: nothing in it is an object, because a hundred thousand objects that outlive their
- * young generation cost V8's collector what the look-ups had cost (docs/adr/0002-state-layout.md).
- * It is only a cache: what it dropped is in the engine.
- *
- *   entry  key bytes u32 · record bytes u32 · key · record
- */
 const HEADER_BYTES = 8;
 const WAYS = 4;
 /** One position for so many bytes of the ring at most: entries are seldom smaller. */
@@ -37,14 +28,22 @@ export interface HashedKey {
   readonly hash: number;
 }
 
+/**
+ * Caches recently written records, so that an overwrite doesn't have to read the record that it
+ * supersedes. Those reads took a quarter of the writer thread's time. The cache is one ring buffer
+ * and arrays of positions, because a hundred thousand long-lived objects cost the garbage collector
+ * as much as the reads did (docs/adr/0002-state-layout.md).
+ *
+ *   entry  key bytes u32 · record bytes u32 · key · record
+ */
 export class RecordCache {
   readonly #ring: Scratch;
   readonly #ringBytes: number;
   /** Buckets of `WAYS` positions. A position counts bytes over all rounds of the ring. */
   readonly #slots: Float64Array;
-  /** Where in the ring that is: a remainder of numbers this large costs as much as the look-up. */
+  /** The offset of each position in the ring. Computing it would cost as much as the lookup. */
   readonly #places: Int32Array;
-  /** The hash of the key in each slot: what is not it need not be looked at in the ring. */
+  /** The hash of each slot's key, which avoids most key comparisons. */
   readonly #hashes: Int32Array;
   readonly #bucketMask: number;
   /** Where the next entry begins. */
@@ -107,7 +106,7 @@ export class RecordCache {
     return -1;
   }
 
-  /** What gives way in a full bucket; a slot that is free or whose entry is gone comes first. */
+  /** The slot to reuse in a bucket. Free and overwritten slots come first. */
   #oldestSlot(hash: number): number {
     const first = (hash & this.#bucketMask) * WAYS;
     let oldest = first;
@@ -177,7 +176,7 @@ export class RecordOverlay {
     this.#secret = secret;
   }
 
-  /** @returns undefined when it must be read from the engine, and then be told by `add` */
+  /** @returns undefined if the caller must read the key from the engine and `add` it */
   find(key: Uint8Array): KnownRecord | undefined {
     if (this.#last?.key === key) return this.#last;
     const hash = keyedHash(this.#secret, key);

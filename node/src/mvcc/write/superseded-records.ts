@@ -1,7 +1,7 @@
 /**
- * Writes what puts and deletions replace, for readers in the past. With a row for each record, an
- * overwrite had a second insertion at random into RocksDB's memtable. So most records of a batch
- * share a row (kv/packed-history.ts), and `PastVersions` finds them.
+ * Writes the records that puts and deletes replace, for historical reads. A row for each record
+ * would cost every overwrite a second random insertion into RocksDB's memtable. So most records of
+ * a batch share a row (kv/codec/packed-history.ts), where `PastVersions` finds them.
  */
 import {
   type PackedRecord,
@@ -18,15 +18,14 @@ import type { CurrentSegment } from "../history/segments.ts";
 import type { ScratchBuffer } from "./buffers.ts";
 import { BatchRow } from "./buffers.ts";
 
-/** All that is to be said of a superseded value is in its key. */
+/** A placeholder: the row's key has all the information. */
 const SUPERSEDED = Uint8Array.of(1);
 
 /** Uses of the scratch buffer, beside those of `PendingEffects`. */
 const SLICES = { historyKey: 4, history: 5, packed: 6 } as const;
 
 /**
- * One of so many versions of a key has a row of its own although it is packed. A reader in the past
- * begins at the nearest and takes no more steps from there.
+ * Every n-th version of a key also gets its own row, which bounds the steps of a historical read.
  */
 const VERSIONS_PER_ROW = 8;
 

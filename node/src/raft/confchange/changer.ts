@@ -1,6 +1,7 @@
 /**
- * What a membership change would make of a configuration, and the rules that need no knowledge of
- * the log: one server at a time (thesis §4.1), unique names, a voter left. Pure arithmetic.
+ * Computes the configuration that a membership change produces, like `confchange.Changer` in
+ * etcd-io/raft. It checks the rules that don't depend on the log: one server at a time (thesis
+ * §4.1), unique names, and at least one voter.
  */
 import type { Configuration, LogIndex, Member, MembershipChange, NodeId } from "../types.ts";
 import { toNodeId } from "../types.ts";

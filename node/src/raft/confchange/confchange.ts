@@ -23,7 +23,7 @@ import { planConfiguration, votersOf } from "./changer.ts";
 
 type Rejection = { readonly reason: RejectionReason; readonly detail: string };
 
-/** Carries out a `changeMembership` input. */
+/** Handles a `changeMembership` input. */
 export function changeMembership(node: NodeState, id: number, change: MembershipChange): void {
   const { leadership, outbox } = node;
   if (leadership === null) {
@@ -74,9 +74,8 @@ function rejectionOf(
 }
 
 /**
- * Whether a learner would be of use as a voter: it responds, and it lacks few entries or gets all
- * of them within an election timeout (thesis §4.2.1). Under load some entries are always on their
- * way.
+ * Whether a learner is ready to vote: it responds, and it lacks few entries or gets all of them
+ * within an election timeout (thesis §4.2.1). Under load, some entries are always in flight.
  */
 function keepsUp(node: NodeState, peer: PeerProgress): boolean {
   if (!isRecentlyActive(node, peer)) return false;
@@ -128,7 +127,7 @@ function promote(node: NodeState, leadership: Leadership, nodeId: NodeId): void 
   if (isSafe) appendConfiguration(node, leadership, plan.configuration);
 }
 
-/** A removed member is told of the commit of its removal for one election timeout, then let go. */
+/** A removed member keeps getting messages for one election timeout after its removal commits. */
 export function tickLeaving(node: NodeState, leadership: Leadership): void {
   for (const peer of leadership.peers.values()) {
     if (peer.leaving === null || peer.leaving.removalIndex > node.commitIndex) continue;
@@ -140,8 +139,8 @@ export function tickLeaving(node: NodeState, leadership: Leadership): void {
 }
 
 /**
- * Once its own removal or demotion is committed the leader steps down (thesis §4.2.2). The others
- * were sent the commit before; the most caught-up voter is told to take over without waiting.
+ * The leader steps down once its own removal or demotion is committed (thesis §4.2.2). It sends
+ * TimeoutNow to the most caught-up voter, after the commit index.
  */
 export function stepDownIfRemoved(node: NodeState, leadership: Leadership): void {
   const { configurations } = node;

@@ -108,7 +108,7 @@ export class ConfigurationHistory {
     this.#generations = [generation(index, configuration)];
   }
 
-  /** A snapshot took the place of everything up to `through`; later changes stay. */
+  /** A snapshot replaced everything up to `through`. Later changes stay. */
   rebase(through: LogIndex, index: LogIndex, configuration: Configuration): void {
     const later = this.#generations.filter((one) => one.index > through);
     this.#generations = [generation(index, configuration), ...later];

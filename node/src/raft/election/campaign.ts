@@ -1,5 +1,6 @@
 /**
- * Campaigns: who may stand, how votes are asked for and counted (§5.2, §5.4.1, thesis §9.6).
+ * The candidate's side of an election: who may campaign, and how it requests and counts votes
+ * (§5.2, §5.4.1, thesis §9.6).
  */
 
 import type { RequestPreVoteResponse, RequestVoteResponse, TimeoutNow } from "../messages.ts";
@@ -19,7 +20,7 @@ const TERM_MAX = Number.MAX_SAFE_INTEGER;
 /**
  * Whether this node may campaign. A voter may, and so may a node that loses its vote by a change
  * that isn't known to be committed: its log may be the only one that can win.
- * Nobody campaigns before its state machine has applied every committed change of the members
+ * No node campaigns before its state machine has applied every committed change of the members
  * (etcd #7280).
  */
 export function mayCampaign(node: NodeState): boolean {
@@ -30,8 +31,8 @@ export function mayCampaign(node: NodeState): boolean {
 }
 
 /**
- * Gives up what it leads or campaigns for, and never campaigns again. The voter with most of the
- * log is told to take over at once; should it fail, there is an election after the usual timeout.
+ * Steps down and never campaigns again. A leader sends TimeoutNow to the most caught-up voter. If
+ * that fails, an election follows after the usual timeout.
  */
 export function barFromLeading(node: NodeState): void {
   node.isBarredFromLeading = true;
@@ -71,7 +72,7 @@ function startElection(node: NodeState, leadershipTransfer: boolean): void {
   }
   for (const to of voters) {
     if (to === node.id) continue;
-    // Waits for the write: it says that this node's own vote of the term is given.
+    // The request implies this node's own vote, which must be durable first.
     node.outbox.sendAfterWrite({
       type: "requestVote",
       from: node.id,
@@ -129,7 +130,7 @@ function countVote(
   node: NodeState,
   message: RequestVoteResponse | RequestPreVoteResponse,
 ): "won" | "lost" | "pending" {
-  // The first response counts: a server answers once per term, the rest are copies.
+  // A server votes once per term, so any further response is a duplicate.
   if (!node.votes.has(message.from)) node.votes.set(message.from, message.voteGranted);
   return tallyVotes(standingOf(node).voters, node.votes);
 }

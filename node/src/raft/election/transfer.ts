@@ -1,13 +1,13 @@
 /**
- * Handing leadership over (thesis §3.10): bring the target up to date, take no new proposals
- * meanwhile, then tell it to campaign at once. It is given up after an election timeout.
+ * Leadership transfer (thesis §3.10). The leader rejects proposals, brings the target up to date,
+ * and sends it TimeoutNow. The transfer is aborted after an election timeout.
  */
 
 import { isLive, type Leadership, type NodeState } from "../node-state.ts";
 import { sendAsLeader } from "../replication/heartbeat.ts";
 import type { NodeId } from "../types.ts";
 
-/** Carries out a `transferLeadership` input. */
+/** Handles a `transferLeadership` input. */
 export function transferLeadership(node: NodeState, id: number, wanted: NodeId | null): void {
   const { leadership, outbox } = node;
   if (leadership === null) {
@@ -35,7 +35,7 @@ export function transferLeadership(node: NodeState, id: number, wanted: NodeId |
   continueTransfer(node, leadership);
 }
 
-/** Tells the target to campaign once it has everything; nothing is appended meanwhile. */
+/** Sends TimeoutNow once the target has the whole log. */
 export function continueTransfer(node: NodeState, leadership: Leadership): void {
   const target = node.transfer?.target;
   const peer = target === undefined ? undefined : leadership.peers.get(target);
@@ -76,7 +76,7 @@ export function tickTransfer(node: NodeState): void {
   );
 }
 
-/** Another leader is known: whoever it is, this node has handed over. */
+/** Ends a transfer when a new leader is known. It succeeded unless that leader is this node. */
 export function settleTransfer(node: NodeState, leader: NodeId): void {
   const { transfer } = node;
   if (transfer === null) return;

@@ -1,13 +1,13 @@
 /**
- * Responding to candidates (§5.2, §5.4.1, thesis §4.2.3 and §9.6). Every member responds, learners
- * too: the candidate may know of a promotion that this node does not.
+ * The voter's side of an election (§5.2, §5.4.1, thesis §4.2.3 and §9.6). Learners respond too,
+ * because the candidate may know of a promotion that this node doesn't.
  */
 import type { RequestPreVote, RequestVote } from "../messages.ts";
 import type { NodeState } from "../node-state.ts";
 import { indexBefore, type LogIndex, type NodeId, type Term, toTerm } from "../types.ts";
 
 /**
- * What a node takes part in elections with: its log, and the voters that its log names.
+ * The last log entry and the voters that a node uses in elections.
  *
  * A node that loses its vote by a change that isn't known to be committed takes part as though its
  * log ended before the change. With its whole log it could block a healthy majority: the log would
@@ -17,7 +17,7 @@ import { indexBefore, type LogIndex, type NodeId, type Term, toTerm } from "../t
  *
  * That is safe. From its removal on, a node doesn't count for entries, so if they are committed, a
  * majority of the others has them. Every majority before or after one change includes one of those
- * (thesis §4.1), and that one rejects its vote to a log without the entries.
+ * (thesis §4.1), and that one doesn't vote for a log without the entries.
  *
  * A learner may count for entries that it got before it learned of its promotion. A candidate that
  * asks for its vote has an entry that promotes it. If that's the same one, the candidate's log has
@@ -74,7 +74,7 @@ export function isLeaderAlive(node: NodeState): boolean {
   );
 }
 
-/** Would this node vote so? Nothing is remembered, so the response waits for no write. */
+/** Responds to a pre-vote. That changes no state, so the response doesn't wait for a write. */
 export function handleRequestPreVote(node: NodeState, message: RequestPreVote): void {
   const voteGranted =
     !isLeaderAlive(node) &&

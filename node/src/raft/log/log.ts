@@ -1,6 +1,6 @@
 /**
- * The log as the core sees it: the term of every index after the compacted prefix, the recent
- * entries, and how far this node's disk has them. Never touches the disk, never holds old entries.
+ * The core's view of the log, like `raftLog` in etcd-io/raft: the term of every index after the
+ * compacted prefix, the recent entries, and how much is durable. It does no I/O.
  */
 
 import type { RaftRestore } from "../api.ts";
@@ -16,62 +16,7 @@ import {
 import { EntryCache } from "./entry-cache.ts";
 import { type TermRun, TermRuns } from "./term-runs.ts";
 
-/**
- * Which writes are on their way to the disk, and what the end of each will prove. An entry may be
- * overwritten while its write is under way, and overwritten again by the very entry it was (the
- * append-ack ABA race); so what a write proves shrinks with every truncation after it.
- */
-interface PendingWrite {
-  /** Its last entry, by which the driver reports it. */
-  readonly index: LogIndex;
-  readonly term: Term;
-  /** Every entry up to here is in the log now and durable once the write is. */
-  proves: LogIndex;
-}
 
-export class PendingWrites {
-  #writes: PendingWrite[] = [];
-  #head = 0;
-
-  /** Writes not yet reported. */
-  get length(): number {
-    return this.#writes.length - this.#head;
-  }
-
-  /** A write whose last entry is (`index`, `term`) was handed to the driver. */
-  add(index: LogIndex, term: Term): void {
-    this.#writes.push({ index, term, proves: index });
-  }
-
-  /** The log was cut: no write under way proves an entry from `index` on any more. */
-  truncateTo(last: LogIndex): void {
-    for (let at = this.#head; at < this.#writes.length; at += 1) {
-      const write = this.#writes[at];
-      if (write !== undefined) write.proves = lowerIndex(write.proves, last);
-    }
-  }
-
-  /**
-   * The write that ended with (`index`, `term`) is durable, and so is every write before it.
-   * @returns the highest index that this proves; null when no such write is under way.
-   */
-  complete(index: LogIndex, term: Term): LogIndex | null {
-    for (let at = this.#head; at < this.#writes.length; at += 1) {
-      const write = this.#writes[at];
-      if (write === undefined || write.index !== index || write.term !== term) continue;
-      this.#head = at + 1;
-      this.#giveBack();
-      return write.proves;
-    }
-    return null;
-  }
-
-  #giveBack(): void {
-    if (this.#head * 2 <= this.#writes.length) return;
-    this.#writes = this.#writes.slice(this.#head);
-    this.#head = 0;
-  }
-}
 
 export class RaftLog {
   readonly #cache = new EntryCache();
@@ -240,5 +185,62 @@ export class RaftLog {
   /** A durable snapshot covers everything up to `index`, which this log holds. */
   persistedBySnapshot(index: LogIndex): void {
     if (index > this.#persistedIndex) this.#persistedIndex = index;
+  }
+}
+
+interface PendingWrite {
+  /** Its last entry, by which the driver reports it. */
+  readonly index: LogIndex;
+  readonly term: Term;
+  /** Every entry up to here is in the log now and durable once the write is. */
+  proves: LogIndex;
+}
+
+/**
+ * The writes in flight, and the index that each makes durable. An entry may be overwritten during
+ * its write, and then be restored by another leader (the ABA problem that etcd-io/raft describes in
+ * `newStorageAppendRespMsg`). So each truncation lowers what earlier writes prove.
+ */
+export class PendingWrites {
+  #writes: PendingWrite[] = [];
+  #head = 0;
+
+  /** Writes not yet reported. */
+  get length(): number {
+    return this.#writes.length - this.#head;
+  }
+
+  /** A write whose last entry is (`index`, `term`) was handed to the driver. */
+  add(index: LogIndex, term: Term): void {
+    this.#writes.push({ index, term, proves: index });
+  }
+
+  /** The log was cut: no write under way proves an entry from `index` on any more. */
+  truncateTo(last: LogIndex): void {
+    for (let at = this.#head; at < this.#writes.length; at += 1) {
+      const write = this.#writes[at];
+      if (write !== undefined) write.proves = lowerIndex(write.proves, last);
+    }
+  }
+
+  /**
+   * The write that ended with (`index`, `term`) is durable, and so is every write before it.
+   * @returns the highest index that this proves; null when no such write is under way.
+   */
+  complete(index: LogIndex, term: Term): LogIndex | null {
+    for (let at = this.#head; at < this.#writes.length; at += 1) {
+      const write = this.#writes[at];
+      if (write === undefined || write.index !== index || write.term !== term) continue;
+      this.#head = at + 1;
+      this.#giveBack();
+      return write.proves;
+    }
+    return null;
+  }
+
+  #giveBack(): void {
+    if (this.#head * 2 <= this.#writes.length) return;
+    this.#writes = this.#writes.slice(this.#head);
+    this.#head = 0;
   }
 }

@@ -75,7 +75,7 @@ export class TermRuns {
   #runAt(index: LogIndex): number {
     let low = 0;
     let high = this.#runs.length - 1;
-    // The newest run answers nearly every question on the hot path.
+    // Nearly all lookups on the hot path are in the newest run.
     if (index >= (this.#runs[high]?.index ?? Number.POSITIVE_INFINITY)) return high;
     while (low <= high) {
       const middle = (low + high) >> 1;

@@ -32,11 +32,11 @@ import {
 import { sendAsLeader } from "./heartbeat.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
-/** Entry data on its way that is worth waiting for: some two dozen small writes. */
+/** Bytes in flight above which further entries are batched: about two dozen small writes. */
 const AHEAD_BYTES = 8192;
 /**
- * Entry data in a probe. Each answered heartbeat repeats the probe, also while the one before is
- * still on its way, so that large entries would fill a slow connection with copies.
+ * Maximum entry data in a probe. Each heartbeat response repeats the probe, even while the previous
+ * one is in flight, so large entries would fill a slow connection with copies.
  */
 const PROBE_BYTES_MAX = 8192;
 
@@ -44,7 +44,7 @@ const PROBE_BYTES_MAX = 8192;
 export function replicate(node: NodeState, leadership: Leadership): void {
   for (const peer of leadership.peers.values()) {
     while (sendNext(node, peer)) {
-      // One message per turn, until the window is full or nothing is left.
+      // One message per iteration, until the window is full or nothing is left.
     }
   }
 }
@@ -92,7 +92,7 @@ export function handleAppendEntriesResponse(
   if (node.transfer?.target === peer.id) continueTransfer(node, leadership);
 }
 
-/** An answered heartbeat shows that the follower hears us: whatever it still lacks was lost. */
+/** A heartbeat response shows that the follower is reachable, so resend what it still lacks. */
 export function handleHeartbeatResponse(
   node: NodeState,
   leadership: Leadership,
@@ -143,7 +143,7 @@ function sendNext(node: NodeState, peer: PeerProgress): boolean {
   }
   const endIndex = endFor(node, peer);
   const entries = entriesFor(node, peer, endIndex);
-  // Entries that gather leave soon, and tell the commit too.
+  // A batch that is being collected leaves soon, and carries the commit index.
   const isTold = isGathering(node, peer) && peer.nextIndex <= endIndex;
   const isCommitDue = node.commitIndex > peer.commitSent && !isTold;
   const isNewsForPeer = peer.state === "probe" || isCommitDue;
@@ -154,7 +154,7 @@ function sendNext(node: NodeState, peer: PeerProgress): boolean {
 
 /**
  * The last entry that a follower may have. One that loses its vote gets the change only once it's
- * committed: until then it is a voter, whose vote may be needed (election-standing.ts).
+ * committed: until then it is a voter, whose vote may be needed (election/vote.ts).
  */
 function endFor({ log, configurations, commitIndex }: NodeState, peer: PeerProgress): LogIndex {
   const isHeldBack = configurations.losesVote(peer.id, commitIndex);
@@ -189,10 +189,9 @@ function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): re
 }
 
 /**
- * Enough is on its way ahead of the follower's responses, so what follows gathers for one message,
- * because each costs both sides more than the entries in it. Only until its first entry is durable
- * here: about as long as the follower's own disk is busy with what went ahead, and no longer for a
- * follower that is far away.
+ * Whether enough is in flight that further entries are batched into one message. Batching ends when
+ * the first entry is durable locally. That takes about as long as the follower's disk needs for the
+ * entries in flight, and doesn't grow with the distance to the follower.
  */
 function isGathering({ log, options }: NodeState, { inflight, nextIndex }: PeerProgress): boolean {
   const isAhead = inflight.count >= options.appendsAheadMax || inflight.bytes >= AHEAD_BYTES;
@@ -216,7 +215,7 @@ function sendAppend(
   append: { readonly prevLogTerm: Term; readonly entries: readonly Entry[] },
 ): void {
   const isQuestion = append.entries.length === 0 && (peer.isAppendDue || peer.state === "probe");
-  // Without entries only what tells no commit is answered.
+  // A follower doesn't respond to an empty append that advances its commit index.
   const leaderCommit = isQuestion ? toLogIndex(0) : node.commitIndex;
   sendAsLeader(node, {
     type: "appendEntries",

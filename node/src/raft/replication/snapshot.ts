@@ -12,7 +12,7 @@ import type { LogIndex, NodeId, SnapshotMetadata } from "../types.ts";
 import { higherIndex, indexAfter } from "../types.ts";
 import { acknowledgeAppend, commitTo } from "./follower.ts";
 
-/** A leader begins to stream a snapshot. One that this node does not need is answered at once. */
+/** A leader starts to send a snapshot. If this node doesn't need it, it responds immediately. */
 export function handleInstallSnapshot(node: NodeState, message: InstallSnapshot): void {
   followLeader(node, message.from);
   const { index, term } = message.snapshot;
@@ -21,7 +21,7 @@ export function handleInstallSnapshot(node: NodeState, message: InstallSnapshot)
   if (index <= node.commitIndex) acknowledgeAppend(node, message.from, node.commitIndex);
 }
 
-/** The store has put a snapshot in the place of its state. */
+/** The storage has replaced its state with a snapshot. */
 export function snapshotInstalled(node: NodeState, snapshot: SnapshotMetadata): void {
   if (snapshot.index > node.commitIndex) restore(node, snapshot);
   if (node.leader !== null && node.leader !== node.id) {
@@ -49,7 +49,7 @@ function restore(node: NodeState, snapshot: SnapshotMetadata): void {
   node.lastApplied = higherIndex(node.lastApplied, index);
 }
 
-/** The leader's driver tells how a snapshot fared; a stale report changes nothing. */
+/** The driver reports the outcome of a snapshot transfer. A stale report is ignored. */
 export function snapshotSent(
   node: NodeState,
   report: { readonly to: NodeId; readonly index: LogIndex; readonly delivered: boolean },

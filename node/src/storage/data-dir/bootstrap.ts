@@ -15,7 +15,7 @@ import type { LogOptions } from "../log/log.ts";
 import { createMember } from "./member-files.ts";
 
 export interface BootstrapRequest {
-  /** Drawn at random by the caller, once in the life of the cluster. */
+  /** Random, and generated once per cluster. */
   readonly clusterId: ClusterId;
   readonly incarnation: Incarnation;
   readonly name: string;
@@ -25,7 +25,7 @@ export interface BootstrapRequest {
 
 export interface JoinRecord {
   readonly identity: Identity;
-  /** Where to find the others before the log tells; not believed for anything else. */
+  /** The peers to contact until the log has a configuration. Not trusted for anything else. */
   readonly members: readonly Member[];
 }
 

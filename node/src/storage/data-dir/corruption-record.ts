@@ -1,7 +1,7 @@
 /**
- * What the corruption checks have found about this member's state: a divergence, kept for good, and
- * whether the state is a copy that no check has confirmed yet. Both are files beside the state, so
- * a snapshot that takes its place can't acquit the node.
+ * Stores what the corruption check has found: a divergence, which is permanent, and whether the
+ * state is a snapshot that no check has confirmed yet. Both are files next to the state, so that
+ * installing a snapshot doesn't clear them.
  */
 import type { LogIndex } from "../../raft/index.ts";
 import type { ComparedHashes, Divergence } from "../../replica/index.ts";
@@ -38,7 +38,7 @@ export class CorruptionRecord {
     return this.#copiedIndex !== null;
   }
 
-  /** A snapshot is about to take the place of the state. */
+  /** Records that a snapshot is about to replace the state. */
   copied(index: LogIndex): void {
     writeCopiedIndex(this.#files, this.#member, index);
     this.#copiedIndex = index;

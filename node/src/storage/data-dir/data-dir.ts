@@ -1,12 +1,11 @@
 /**
- * The directory of one node on the real disk: locked while it is open, told apart from directories
- * that are not ours, and blank until bootstrap or join. Nothing in it is changed before the lock is
- * held.
+ * A node's data directory. It is locked while it's open, and blank until the node bootstraps, joins
+ * or restores a cluster. Nothing in it changes before the lock is held.
  *
- *   FORMAT       version of this layout; written first
- *   LOCK         see directory-lock.ts
+ *   FORMAT       version of this layout; written first (format.ts)
+ *   LOCK         see lock.ts
  *   member/      see member-files.ts; absent on a blank node
- *   keys-in-use  which encryption keys data here may be sealed with; the crypto layer's
+ *   keys-in-use  the encryption keys that the data may need; written by crypto/
  */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync } from "node:fs";
@@ -40,7 +39,7 @@ export interface DataDirOptions {
   /** Name of this node; the directory of another one is rejected. */
   readonly name: string;
   readonly storage?: StorageOptions;
-  /** Told what was left by a crash and repaired. */
+  /** Called for each repair after a crash, with a message for the log. */
   readonly onNotice?: (text: string) => void;
 }
 
@@ -56,6 +55,7 @@ export interface RestoreSource
   readonly from: StateSource;
 }
 
+/** An open, locked data directory. Use `openDataDir` to get one. */
 export class DataDir {
   readonly path: string;
   readonly options: DataDirOptions;
@@ -105,8 +105,8 @@ export class DataDir {
   }
 
   /**
-   * Why this directory can't become the member that a request admits; null when it can. After the
-   * data was lost, repeating the request would revive a member that has forgotten its votes and the
+   * Returns why this directory can't become the member in a join request, or null if it can. After
+   * data loss, a repeated request would revive a member that has forgotten its votes and the
    * entries that it acknowledged.
    */
   admissionFault({ nodeId, members }: JoinRequest): string | null {
@@ -137,7 +137,7 @@ export class DataDir {
     return this.#identity;
   }
 
-  /** Gives the lock up; the store must be closed before. */
+  /** Releases the lock. Close the storage first. */
   close(): void {
     this.#lock.release();
   }
@@ -197,10 +197,9 @@ export class DataDir {
 }
 
 /**
- * Opens (or makes) and locks the data directory of a node.
+ * Opens and locks a node's data directory, and creates it if necessary.
  * @throws StorageError LOCKED, FOREIGN_DIRECTORY, WRONG_IDENTITY, UNSUPPORTED_FORMAT,
- *   NEWER_VERSION,
- * CORRUPT, IO
+ *   NEWER_VERSION, CORRUPT, IO
  */
 export function openDataDir(path: string, options: DataDirOptions): DataDir {
   const absolute = resolve(path);

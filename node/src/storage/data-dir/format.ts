@@ -6,7 +6,7 @@ import { readOnlyFiles, readWhole, realFiles, writeAtomically } from "../files.t
 import { LOCK_FILE, LOCK_OWNER_FILE } from "./lock.ts";
 import { MEMBER_DIRECTORY, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts";
 
-/** Which encryption keys data here may be sealed with; written by crypto/. */
+/** Lists the encryption keys that the data may need. Written by crypto/. */
 export const KEY_USE_FILE = "keys-in-use";
 
 export const FORMAT_FILE = "FORMAT";
@@ -31,7 +31,7 @@ export const OUR_NAMES: readonly string[] = [
   `${KEY_USE_FILE}.new`,
 ];
 
-/** A volume of its own may have it; it is the file system's. */
+/** File systems create these at the root of a volume. */
 export const IGNORED_NAMES: readonly string[] = ["lost+found"];
 
 const NAMES_SHOWN_MAX = 5;
@@ -64,7 +64,7 @@ export function hasMember(path: string): boolean {
 export function assertOurs(path: string): void {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
   const names = readdirSync(path);
-  // First, because a newer program may keep files here that this one doesn't know.
+  // First, because a newer version may keep files here that this one doesn't know.
   if (names.includes(FORMAT_FILE)) assertSupported(path);
   const foreign = names.filter((name) => !ours.includes(name));
   if (foreign.length > 0) throw foreignError(path, foreign);

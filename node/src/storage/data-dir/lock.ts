@@ -1,8 +1,7 @@
 /**
- * Keeps a second process off a data directory. SQLite's exclusive lock on an empty file serves as
- * the lock: it is a POSIX lock of the kernel, so it is atomic, works between containers that share
- * a volume, and ends with the process however it ends: after kill -9 there is nothing to clean up.
- * It is part of Node; a lock of our own would need native code or leave stale files.
+ * Keeps a second process out of a data directory, with SQLite's exclusive lock on an empty file.
+ * That is a POSIX lock: it is atomic, works between containers that share a volume, and is released
+ * however the process ends. Node includes SQLite, but has no other way to take such a lock.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -10,7 +9,7 @@ import { DatabaseSync } from "node:sqlite";
 import { ioError, StorageError } from "../../mvcc/index.ts";
 
 export const LOCK_FILE = "LOCK";
-/** Who holds the lock, in words; only for the message of the one that does not get it. */
+/** Describes the holder of the lock, for the error message of another process. */
 export const LOCK_OWNER_FILE = "LOCK.owner";
 const SQLITE_BUSY = 5;
 

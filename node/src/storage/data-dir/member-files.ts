@@ -1,15 +1,13 @@
 /**
- * The small files of a member's directory and how they are made: who the member is
- * (`identity.json`), and which state is current (`CURRENT`). A member directory is built under
- * another name and renamed into place when it is complete, so half a bootstrap is never mistaken
- * for a member.
+ * The small files in a member's directory. The directory is built under another name and renamed
+ * when it is complete, so an interrupted bootstrap is never mistaken for a member.
  *
- *   <data directory>/member/identity.json      written once
- *   <data directory>/member/CURRENT            replaced atomically by each snapshot install
- *   <data directory>/member/DIVERGED           written once, when the state differs from the
- *   others' <data directory>/member/COPIED             while no check has confirmed the state of a
- *   snapshot <data directory>/member/log/               segments <data directory>/member/state-<n>/
- *   one RocksDB
+ *   member/identity.json  written once
+ *   member/CURRENT        names the current state; replaced atomically by each snapshot install
+ *   member/DIVERGED       written once, if the state fails the corruption check
+ *   member/COPIED         exists until a check has confirmed a state that came from a snapshot
+ *   member/log/           the segments of the Raft log
+ *   member/state-<n>/     a RocksDB database
  */
 
 import { checkGroup, corrupt, StorageError, unknownFormat } from "../../mvcc/index.ts";
@@ -36,7 +34,7 @@ export const MEMBER_DIRECTORY = "member";
 export const UNFINISHED_MEMBER_DIRECTORY = "member.new";
 const FORMAT = 1;
 
-/** Who this member is, and whom it was told of before its log could tell. */
+/** The member's identity, and the peers to contact until its log has a configuration. */
 export interface MemberRecord {
   readonly identity: Identity;
   /** Empty on the node that bootstrapped the cluster. */
@@ -47,7 +45,7 @@ export interface MemberRecord {
 export interface CurrentState {
   /** Name of the directory, `state-<n>`. */
   readonly state: string;
-  /** The snapshot that the state is, while the log may not have given way to it yet. */
+  /** The snapshot that this state came from, until the log has been reset to it. */
   readonly pendingSnapshot: { readonly index: number; readonly term: number } | null;
 }
 
@@ -72,7 +70,7 @@ export function stateNumber(name: string): number | null {
   return match === null ? null : Number(match[1]);
 }
 
-/** Makes a member in a data directory; whole or not at all, whenever power fails. */
+/** Creates a member in a data directory, atomically even if the power fails. */
 export function createMember(files: Files, root: string, made: NewMember): void {
   beginMember(files, root);
   finishMember(files, root, made);
@@ -140,7 +138,10 @@ export function writeCurrent(files: Files, member: string, current: CurrentState
   writeJson(files, `${member}/CURRENT`, { format: FORMAT, ...current });
 }
 
-/** Found in an earlier life; null: never. @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
+/**
+ * The divergence that an earlier run found, or null.
+ * @throws StorageError CORRUPT, UNSUPPORTED_FORMAT
+ */
 export function readDivergence(files: Files, member: string): Divergence | null {
   const path = `${member}/DIVERGED`;
   if (!files.exists(path)) return null;
@@ -151,7 +152,7 @@ export function readDivergence(files: Files, member: string): Divergence | null 
   }));
 }
 
-/** Beside the state, not in it: a snapshot that takes its place must not acquit the node. */
+/** Stored outside the state, so that installing a snapshot doesn't clear it. */
 export function writeDivergence(files: Files, member: string, divergence: Divergence): void {
   writeJson(files, `${member}/DIVERGED`, { format: FORMAT, ...divergence });
 }

@@ -1,7 +1,7 @@
 /**
- * Makes a blank node the first member of a new cluster that has the content of a backup or of a
- * stopped member. It builds everything beside and renames it at the end, so an interrupted restore
- * leaves a blank node and can be repeated.
+ * Makes a blank node the first member of a new cluster, with the data of a backup or a stopped
+ * member (like `etcdutl snapshot restore`). The member directory is renamed into place at the end,
+ * so an interrupted restore leaves a blank node and can be repeated.
  */
 import { type Revision, toRevision } from "../../kv/index.ts";
 import { checkState, foundCluster, SnapshotImport } from "../../mvcc/index.ts";
@@ -25,6 +25,7 @@ export interface RestoreRequest extends BootstrapRequest {
   readonly beforeCommit: () => void;
 }
 
+/** The data to restore: the bytes of a backup file, or a stopped member's directory. */
 export type StateSource =
   | { readonly type: "backup"; readonly bytes: AsyncIterable<Uint8Array> }
   | { readonly type: "member"; readonly member: StoppedMember };

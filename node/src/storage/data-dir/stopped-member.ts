@@ -54,6 +54,7 @@ export type DirectoryContents =
   | ({ readonly state: "member" } & MemberSummary)
   | { readonly state: "damaged"; readonly reason: string };
 
+/** A stopped member's data directory, locked for reading. */
 export class StoppedMember {
   readonly identity: Identity;
   readonly summary: MemberSummary;
@@ -97,11 +98,10 @@ export class StoppedMember {
   }
 
   /**
-   * Checks the whole log. No node can start on the directory until `close` is called.
+   * Opens the directory and checks the whole log. No node can start on it until `close` is called.
    * @returns null if the directory is blank
    * @throws StorageError LOCKED if the member is running; CORRUPT, WRONG_IDENTITY,
-   *   FOREIGN_DIRECTORY,
-   * UNSUPPORTED_FORMAT, NEWER_VERSION, IO
+   *   FOREIGN_DIRECTORY, UNSUPPORTED_FORMAT, NEWER_VERSION, IO
    */
   static open(path: string): StoppedMember | null {
     const root = resolve(path);

@@ -13,7 +13,7 @@ export class RocksDirectories implements StateDirectories {
   readonly #options: RocksOptions;
   readonly #onError: (error: unknown) => void;
 
-  /** @param onError told of an engine that does not open or close: fatal */
+  /** @param onError called if an engine fails to open or close, which is fatal */
   constructor(member: string, options: RocksOptions, onError: (error: unknown) => void) {
     this.#member = member;
     this.#options = options;

@@ -1,11 +1,11 @@
 /**
  * Keeps a power cut from leaving a gap in the state. RocksDB spreads its write-ahead log over
- * several files and syncs them only when it's told to. After a power cut, the kernel may have
- * written a newer file and not the end of an older one, and RocksDB continues with the newer one
- * without noticing. So this file records how far the log is durable as a whole
- * (`rocksdb-wal-end.ts`), and removes everything after that place before RocksDB opens the
- * directory. What remains is the state as it was at some moment, and the Raft log has the entries
- * after it.
+ * several files and syncs them only on request. After a power cut, the kernel may have written a
+ * newer file but not the end of an older one, and RocksDB doesn't notice.
+ *
+ * So this file records how far the whole log is durable, and truncates it there before RocksDB
+ * opens the directory. What remains is the state at some earlier moment, and the Raft log has the
+ * entries after it.
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,11 +14,11 @@ import { ByteReader, ByteWriter } from "../../codec/index.ts";
 import { ioError } from "../../mvcc/index.ts";
 import { directoryOf, type Files, type OpenFile, realFiles } from "../files.ts";
 
-/** A place in the write-ahead log. */
+/** A position in the write-ahead log. */
 export interface LogEnd {
   /** Number of the log file; 0 before the first. */
   readonly log: number;
-  /** Size of that file. All earlier files lie before this place as a whole. */
+  /** Size of that file. All earlier files are included in full. */
   readonly bytes: number;
 }
 
@@ -29,6 +29,16 @@ const RECORD_BYTES = 21;
 const NOTED_PAGE = 2;
 const PAGES = 3;
 
+/**
+ * The file that records how much of the write-ahead log is durable. A record stays true forever,
+ * because logs only grow and later logs have larger numbers. The furthest record counts.
+ *
+ *   three pages of 4 KiB, each: version u8, log u64, bytes u64, CRC-32 u32 of everything before it
+ *
+ * `promise` overwrites the older of the first two pages and syncs it, so a power cut can only
+ * damage a promise that wasn't given yet. `note` writes the third page without a sync. A note
+ * survives the end of the process, and losing one only means that more entries are applied again.
+ */
 export class WalEndFile {
   readonly #file: OpenFile;
 

@@ -1,16 +1,16 @@
 /**
- * The only file that knows the RocksDB binding (npm `rocksdb`, an alias of @nxtedition/rocksdb). It
- * talks to the native part directly: the package's own JavaScript is built for callbacks and keeps
- * a reference to every iterator. One thread opens the directory and writes; other threads of the
- * process attach to its handle and must only read, and must stop before the owner closes.
+ * The `Engine` on RocksDB, and the only file that uses the binding (npm `rocksdb`, an alias of
+ * @nxtedition/rocksdb). It calls the native module directly, because the package's JavaScript is
+ * built for callbacks and retains every iterator. One thread opens the directory and writes. Other
+ * threads attach to its handle, only read, and must stop before the owner closes.
  *
- * What the binding does not offer, and how we live with it: no way to turn the write-ahead log off
- * or to flush, and no sync of the log alone (`StateMachine.sync` writes a small synced batch
- * instead: RocksDB then syncs all earlier logs too; `rocksdb-wal.ts` syncs the files itself beside
- * other work, and keeps a power cut from leaving a gap); its recovery stops at the first damaged
- * record of the write-ahead log, so after a crash the state may be older than before, as
- * the applied index shows; its options `decouplePartitionedFilters` and `walTotalSizeLimit` write
- * to other fields and must not be used.
+ * Limitations of the binding:
+ *
+ *   - It can't disable the write-ahead log, flush, or sync only the log. `StateMachine.sync` writes
+ *     a small synced batch instead, and rocksdb-wal.ts syncs the files in the background.
+ *   - Recovery stops at the first damaged record of the write-ahead log, so the state may be older
+ *     after a crash. The applied index shows that.
+ *   - `decouplePartitionedFilters` and `walTotalSizeLimit` set the wrong fields. Don't use them.
  */
 import { mkdirSync } from "node:fs";
 import binding from "rocksdb/binding.js";
@@ -29,7 +29,7 @@ type DatabaseContext = ReturnType<typeof binding.db_init>;
 type BatchContext = ReturnType<typeof binding.batch_init>;
 type IteratorContext = ReturnType<typeof binding.iterator_init>;
 
-/** What it costs in memory and threads. */
+/** RocksDB's memory, threads and compaction style. */
 export interface RocksOptions {
   /** Block cache, index and filter blocks included, so memory does not grow with the keys. */
   readonly cacheBytes: number;
@@ -53,7 +53,7 @@ export const ROCKS_DEFAULTS: RocksOptions = {
 };
 
 const EMPTY = new Uint8Array(0);
-/** Before all rows of the state. Nobody ever reads it. */
+/** Sorts before all rows of the state, and is never read. */
 const FILLER_KEY = Uint8Array.of(0);
 const FILLER = new Uint8Array(256 * 1024);
 /** As RocksDB's operator for adding wants it: 64 bits, little-endian. */
@@ -175,7 +175,7 @@ export class RocksEngine implements Engine {
     try {
       const options = msMax === undefined ? undefined : { timeout: msMax };
       const rows = untilLate(binding.db_get_many_sync(this.#context, keys, options));
-      // The first row is read whatever it takes: else a slow disk would never get on.
+      // The first row has no time limit, so that reads make progress on a slow disk.
       return rows.length > 0 ? rows : this.getMany(keys.slice(0, 1));
     } catch (cause) {
       throw toStorageError(this.path, `read ${keys.length} keys`, cause);
@@ -352,7 +352,7 @@ class RocksIterator implements EngineIterator {
   seek(target: Uint8Array): void {
     if (this.#context === null)
       throw new StorageError("CLOSED", `${this.#path}: iterator is closed`);
-    // The binding ends a walk that is sent before its range.
+    // The binding ends the iteration if the target is before the range.
     const isBefore = Buffer.compare(target, this.#start) < 0;
     binding.iterator_seek(this.#context, isBefore ? this.#start : target);
     this.#isFinished = false;
@@ -378,7 +378,7 @@ function untilLate(
   return inTime;
 }
 
-/** The binding gives keys and values in turns. */
+/** The binding returns alternating keys and values. */
 function toRows(flat: readonly (Uint8Array | undefined)[]): readonly EngineRow[] {
   const rows: EngineRow[] = [];
   for (let at = 0; at < flat.length; at += 2) {

@@ -1,7 +1,8 @@
 /**
- * Log entries packed into one buffer: the form in which they cross to the writer thread, lie in the
- * log and come back. Entries of a block are contiguous, so an index is stored once for all. An
- * entry is: type u8, term u64, length u32, data. Never keeps state.
+ * Contiguous log entries packed into one buffer, as they are sent to the writer thread and stored
+ * in the log. Only the first index is stored.
+ *
+ *   entry  type u8, term u64, length u32, data
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
 import { type Entry, type EntryType, type LogIndex, toLogIndex, toTerm } from "../../raft/index.ts";
@@ -70,7 +71,7 @@ function readEntry(reader: ByteReader, index: LogIndex): Entry {
   return { index, type, term: toTerm(reader.u64()), data: reader.bytes() };
 }
 
-/** What a walk over a block sees of an entry, without making objects. */
+/** An entry's header, as `visitEntries` reports it. */
 export interface VisitedEntry {
   readonly index: number;
   /** The number on the disk. */

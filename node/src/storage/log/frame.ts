@@ -6,10 +6,10 @@
  *   0 magic u32          4 header CRC u32 (of bytes 8..63)   8 position in the file u32
  *  12 ordinal u32       16 entry count u32                   20 payload bytes u32
  *  24 payload CRC u32   28 zero u32                          32 first index u64
- *  40 current term u64  48 voted for u64 (0: nobody)         56 zero u64
+ *  40 current term u64  48 voted for u64 (0: none)         56 zero u64
  *
- * Both CRCs start from the segment's salt, a secret of the disk: bytes inside a user's key or value
- * can never pass for a frame. Position and ordinal give away a write that landed elsewhere or a
+ * Both CRCs start from the segment's salt, which clients don't know: bytes inside a user's key or value
+ * can never pass for a frame. Position and ordinal reveal a write that landed elsewhere or a
  * frame that was lost. 64 divides a sector, so a header is never torn, only there or not.
  */
 import { crc32 } from "node:zlib";

@@ -1,6 +1,6 @@
 /**
- * The log as it reads, in memory: its bounds, where each entry lies, terms and configurations. Both
- * the scan at start and every append go through it, so both see the same log. Knows no files.
+ * The in-memory index of the log: its bounds, the position of each entry, and its terms and
+ * configurations. Both recovery and appends update it the same way. It does no I/O.
  */
 import { type Entry, type LogIndex, type Term, toLogIndex, toTerm } from "../../raft/index.ts";
 import {
@@ -10,10 +10,6 @@ import {
   visitEntries,
 } from "./entry-block.ts";
 
-/**
- * Where each entry of the log lies: one row per frame in typed arrays (28 bytes a row), ascending
- * and without gaps. Rows are added and cut at the end, dropped at the front. Knows no files.
- */
 export interface FrameRow {
   /** First index of the frame. */
   readonly firstIndex: number;
@@ -25,6 +21,10 @@ export interface FrameRow {
 
 const INITIAL_ROWS = 256;
 
+/**
+ * The position of each frame, in typed arrays, in ascending order and without gaps. Rows are added
+ * and truncated at the end, and dropped at the front.
+ */
 export class FrameTable {
   #firstIndex = new Float64Array(INITIAL_ROWS);
   #segment = new Float64Array(INITIAL_ROWS);
@@ -111,15 +111,12 @@ export class FrameTable {
   }
 }
 
-/**
- * What the log knows of its entries without reading them: where terms begin, and the configuration
- * entries. Both follow truncation at the end and trimming at the front.
- */
 export interface TermRun {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
+/** Where each term starts, and the configuration entries. Raft needs both at startup. */
 export class LogFacts {
   #runs: TermRun[] = [];
   #configurations: Entry[] = [];
@@ -229,7 +226,7 @@ export class LogView {
     return { row, last: (this.#table.nextFirstIndex(index) ?? this.#lastIndex + 1) - 1 };
   }
 
-  /** Takes a frame in, in the place of what was from its first entry on. */
+  /** Adds a frame, which replaces any entries at and after its first index. */
   note({ segment, position, blocks }: NotedFrame): void {
     const firstIndex = blocks[0]?.firstIndex;
     if (firstIndex === undefined) return;

@@ -1,11 +1,12 @@
 /**
- * The Raft log: a row of segment files, written one frame per group commit. An append that starts
- * at or before the last index replaces the suffix from there on (LogWrite, raft/types.ts): the
- * older entries stay in their frames but are no longer reachable, so a conflict costs no second
- * sync and a crash leaves the log before or after, never between. The hard state is that of the
- * last frame.
+ * The Raft log on disk, like etcd's WAL: a sequence of segment files with one frame per group
+ * commit (docs/adr/0001-segmented-log.md). The last frame has the current hard state.
  *
- * A failed write or sync is final: nothing is tried again, every later call throws the same error.
+ * An append at or before the last index replaces the suffix (`LogWrite` in raft/api.ts). The old
+ * entries stay in their frames but become unreachable, so a conflict needs no second sync and is
+ * atomic in a crash.
+ *
+ * A failed write or sync is never retried: every later call throws the same error.
  */
 
 import { corrupt } from "../../mvcc/index.ts";
@@ -43,7 +44,7 @@ interface WrittenFrame {
   readonly position: number;
 }
 
-/** Memory holds the place of each frame, in up to 60 MB for so many. */
+/** The position of each frame is kept in memory, which takes up to 60 MB for this many. */
 const FRAMES_MAX = 1_000_000;
 
 function salt(random: () => number): number {
@@ -149,7 +150,7 @@ export class SegmentedLog {
     return this.#segments.reduce((sum, segment) => sum + segment.fileBytes, 0);
   }
 
-  /** Entries up to here must go before the log has no more than `bytesMax` and `framesMax`. */
+  /** The index up to which the log must be trimmed to fit in `bytesMax` and `framesMax`. */
   indexBeyond(bytesMax: number, framesMax: number = FRAMES_MAX): number {
     let { bytes } = this;
     let frames = this.#segments.reduce((sum, segment) => sum + segment.frames, 0);
@@ -254,7 +255,7 @@ export class SegmentedLog {
     });
   }
 
-  /** A snapshot ending at (index, term) takes the place of the whole log. */
+  /** Replaces the whole log with a snapshot that ends at (index, term). */
   reset(index: number, term: number): void {
     this.#changing(() => {
       const old = this.#segments.length;
@@ -280,7 +281,7 @@ export class SegmentedLog {
     return { segment, frame, position: segment.write(frame) };
   }
 
-  /** A frame is durable: from now on the log reads as it says. */
+  /** Makes a frame visible to reads once it is durable. */
   #enforce({ segment, frame, position }: WrittenFrame): void {
     this.#hardState = frame.hardState;
     this.#view.note({ segment: segment.header.sequence, position, blocks: frame.blocks });
@@ -321,10 +322,7 @@ export class SegmentedLog {
     }
   }
 
-  /**
-   * The last segment, or a new one when it is full or would have to hold entries before its
-   * own.
-   */
+  /** The last segment, or a new one if the last is full or starts after `first`. */
   #segmentFor(frame: Frame, first: number): Segment {
     const last = this.#last();
     let payloadBytes = 0;
@@ -392,7 +390,7 @@ export class SegmentedLog {
     this.#view.dropTo(this.#baseOf(0), this.#segments[0]?.header.sequence ?? 0);
   }
 
-  /** The removal is durable before the next one, so a crash never leaves a gap in the row. */
+  /** Each removal is synced before the next, so that a crash leaves no gap in the segments. */
   #removeFirstFile(): void {
     const segment = this.#segments.shift();
     if (segment === undefined) return;

@@ -1,7 +1,9 @@
 /**
- * Finds the segments of a log directory, orders them and checks that none is missing. Leaves of
- * a crash are told apart from damage: unfinished segments end in `.tmp`, segments before the latest
- * reset are void, everything else must be whole.
+ * Reads the log at startup. It finds the segments, checks every frame, and checks that each segment
+ * continues the previous one. It changes nothing.
+ *
+ * A crash may leave unfinished segments (`.tmp`), segments before the latest reset, and a torn
+ * write at the end. Any other inconsistency is corruption.
  */
 import { corrupt, StorageError } from "../../mvcc/index.ts";
 import type { ClusterId, HardState } from "../../raft/index.ts";
@@ -17,17 +19,12 @@ import {
 } from "./segment-header.ts";
 import { scanSegment } from "./segment-scan.ts";
 
-/**
- * Reads the segments of a log at start, every frame of them, and checks that each continues the one
- * before. It reports a write that a power cut left incomplete, rejects any other disagreement, and
- * changes nothing.
- */
 export interface LogOptions extends SegmentOptions {
   /** Size of the entries that `take` finds in memory. */
   readonly tailBytesMax: number;
   /** Numbers in [0, 1), for salts. */
   readonly random: () => number;
-  /** Told what recovery had to repair, in words with file names. */
+  /** Called for each repair after a crash, with a message for the log. */
   readonly onNotice: (text: string) => void;
 }
 

@@ -1,7 +1,6 @@
 /**
- * The first sector of a segment file: where it stands in the log and what was true when it was
- * begun. It is durable under its final name before the first frame is written, so a segment with a
- * damaged header is corruption, never a half-made file.
+ * The first sector of a segment file: its position in the log and the hard state at its creation.
+ * The header is durable before the file gets its final name, so a damaged header is corruption.
  */
 import { crc32 } from "node:zlib";
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
@@ -31,7 +30,7 @@ export interface SegmentHeader {
   readonly previousTerm: number;
   /** Where the frames of the segment before end; 0 when `isReset`. */
   readonly previousEnd: number;
-  /** A snapshot took the place of everything before: older segments are void. */
+  /** A snapshot replaced everything before this segment, so older segments are obsolete. */
   readonly isReset: boolean;
   readonly hardState: HardState;
   /** Start value of all CRCs of this segment; random. */

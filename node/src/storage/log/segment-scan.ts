@@ -1,9 +1,10 @@
 /**
- * Walks the frames of one segment and judges what it finds at the end of the good ones. Frame n + 1
- * is written only after frame n is durable, so a bad frame with a good one after it is corruption;
- * and the file holds zeros wherever nothing was written yet, so a write that power cut short leaves
- * whole sectors of zeros. What is bad without such a sector was once whole: corruption, too (the
- * rule of etcd's WAL). Only the rest is a torn tail, which never was acknowledged.
+ * Scans the frames of one segment and distinguishes a torn write from corruption, with the rule of
+ * etcd's WAL (`isTornEntry`).
+ *
+ * A frame is written only after the previous one is durable, so a bad frame before a good one is
+ * corruption. Unwritten parts of the file are zeros, so a torn write leaves whole sectors of zeros,
+ * and a bad frame without one is corruption too. A torn write was never acknowledged.
  */
 import { corrupt } from "../../mvcc/index.ts";
 import {

@@ -31,7 +31,7 @@ export interface Frame {
 export interface SegmentOptions {
   /** A frame that would pass this size goes to the next segment. */
   readonly segmentBytes: number;
-  /** The file grows by so many zeros at a time, so that most syncs need not change its size. */
+  /** The file grows by this many zeros at a time, so that most syncs don't change its size. */
   readonly zeroFillBytes: number;
 }
 

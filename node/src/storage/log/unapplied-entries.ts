@@ -1,6 +1,6 @@
 /**
- * Appended entries that are not applied yet, still packed, so that applying needs neither a second
- * crossing of threads nor a read. Bounded: the oldest give way and are read from the log instead.
+ * A bounded cache of appended entries that aren't applied yet, so that applying them needs no disk
+ * read. The oldest entries are evicted first.
  */
 import { type EntryBlock, sliceBlock } from "./entry-block.ts";
 
@@ -18,7 +18,7 @@ export class UnappliedEntries {
     return this.#blocks[0]?.firstIndex ?? null;
   }
 
-  /** Takes a block in, in the place of entries from its first index on. */
+  /** Adds a block, which replaces any entries at and after its first index. */
   add(block: EntryBlock): void {
     if (block.count === 0) return;
     this.#cutFrom(block.firstIndex);

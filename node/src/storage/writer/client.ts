@@ -1,7 +1,6 @@
 /**
- * Log and state as the main thread sees them. It packs requests, sends those of one turn of the
- * event loop to the writer thread together, and calls back in order. It never blocks, and keeps no
- * data but what is on its way.
+ * The main thread's side of the writer thread, which implements the replica's `Storage` port. It
+ * sends the requests of one event loop iteration together and calls back in order. It never blocks.
  */
 
 import { fromErrorMessage, type StorageError, USAGE_STATS } from "../../mvcc/index.ts";
@@ -45,7 +44,7 @@ export interface StorageListeners {
   /** A failed write or sync, or damage: the process must crash. Nothing is called back after it. */
   readonly onFatal: (error: StorageError) => void;
   readonly onTiming: (timing: StorageTiming) => void;
-  /** Called with what recovery had to repair, in words with file names. */
+  /** Called for each repair after a crash, with a message for the log. */
   readonly onNotice: (text: string) => void;
 }
 
@@ -77,7 +76,7 @@ export class WriterClient implements Storage, UsageMeter {
     usage: null,
   };
   #usage: readonly PrefixUsage[] = NO_USAGE;
-  /** Changes of what is counted that the writer thread hasn't heard of: its stats are others. */
+  /** Pending `countUsage` requests. Until they finish, the reported usage is for other prefixes. */
   #usageChanges = 0;
   #snapshots = 0;
   #installations = 0;
@@ -164,7 +163,7 @@ export class WriterClient implements Storage, UsageMeter {
     metadata: SnapshotMetadata,
     done: (sink: SnapshotSink) => void,
   ): void {
-    // The writer thread knows one installation, the latest: a sink that gave way must not touch it.
+    // The writer thread tracks only the latest install, so an earlier sink must not touch it.
     const isLatest = (): boolean => number === this.#installations;
     this.#ask({ type: "beginInstall", metadata }, "done", () => {
       done({
@@ -304,7 +303,7 @@ export class WriterClient implements Storage, UsageMeter {
   ): void {
     this.#singles.push((response) => {
       if (!isResponse(response, expected)) {
-        throw new Error(`the writer thread answered ${response.type} to ${request.type}`);
+        throw new Error(`the writer thread responded with ${response.type} to ${request.type}`);
       }
       done(response);
     });
@@ -343,6 +342,6 @@ function isResponse<T extends WriterResponse["type"]>(
 
 function take<T>(queue: T[]): T {
   const first = queue.shift();
-  if (first === undefined) throw new Error("the writer thread answered more than it was asked");
+  if (first === undefined) throw new Error("the writer thread sent an unexpected response");
   return first;
 }

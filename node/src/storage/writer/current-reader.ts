@@ -1,8 +1,7 @@
 /**
- * Reads the current state, whichever that is: it follows when a snapshot takes the place of the
- * state. Scans that are under way finish on the state they began on; only then may that one be
- * closed. What keeps a read from its data is reported, so that a node that can't read its state
- * stops serving.
+ * A `StateReader` that switches to the new state when a snapshot is installed. Running scans finish
+ * on the old state before it is closed. Read errors are reported, so that a node that can't read
+ * its state stops serving.
  */
 import type { IdempotencyRecord, KvRecord, Revision } from "../../kv/index.ts";
 import { StorageError } from "../../mvcc/index.ts";
@@ -18,7 +17,7 @@ import type {
 
 interface Source {
   readonly reader: StateReader;
-  /** Called once nobody reads from it any more. */
+  /** Called after the last scan has finished. */
   release: ((reader: StateReader) => void) | null;
   scans: number;
 }

@@ -1,7 +1,7 @@
 /**
- * The messages between the main thread, which asks, and the writer thread, which responds. They're
- * plain values and packed bytes, so that a message port and a simulated thread can carry them.
- * Requests are answered in order. Appends and applies that wait together are answered together.
+ * The messages between the main thread and the writer thread. They are plain values and packed
+ * bytes, so that both a message port and a simulated thread can carry them. Responses come in the
+ * order of the requests. Appends or applies that were queued together share one response.
  */
 
 import { fromNumbers, toNumbers } from "../../kv/index.ts";
@@ -19,9 +19,8 @@ import type {
 import type { EntryBlock } from "../log/entry-block.ts";
 
 /**
- * Settled commands as one array of numbers, because hundreds of small objects cost more to carry
- * over to another thread than to make. Five numbers a command. Used within one process only, so it
- * has no version.
+ * Command results are packed into one array, five numbers each, because hundreds of small objects
+ * are expensive to send to another thread. The format never leaves the process.
  */
 const COLUMNS = 5;
 
@@ -76,7 +75,7 @@ export type WriterRequest =
   | { readonly type: "releaseReplaced" }
   | { readonly type: "close" };
 
-/** Requests answered one by one, in order. */
+/** Requests that each get their own response, in order. */
 export type SingleRequest = Exclude<WriterRequest, { readonly type: "append" | "apply" }>;
 
 /** How the main thread reaches the state that the other thread writes. */
@@ -90,7 +89,7 @@ export interface StorageGauges {
   readonly logBytes: number;
   readonly stateBytes: number;
   readonly excess: StorageExcess;
-  /** See state/prefix-usage.ts; null: nothing is counted. */
+  /** See mvcc/read/prefix-usage.ts; null: nothing is counted. */
   readonly usage: Float64Array | null;
 }
 
@@ -110,7 +109,7 @@ export type WriterResponse =
       readonly requests: number;
       readonly entries: number;
       readonly summary: StateSummary;
-      /** See settled-codec.ts. */
+      /** See `packResults`. */
       readonly settled: Float64Array<ArrayBuffer>;
       readonly leases: Applied["leases"];
       readonly divergence: Applied["divergence"];
@@ -125,7 +124,7 @@ export type WriterResponse =
       readonly metadata: SnapshotMetadata;
       readonly revision: Recovered["summary"]["revision"];
     }
-  /** null after the last; "aborted": the state had to make room. */
+  /** null after the last chunk; "aborted" if the state was removed. */
   | { readonly type: "chunk"; readonly chunk: Uint8Array | null | "aborted" }
   | { readonly type: "written"; readonly ok: boolean }
   | {
@@ -137,5 +136,5 @@ export type WriterResponse =
   | { readonly type: "gauges"; readonly gauges: StorageGauges }
   /** What recovery repaired, for the log. */
   | { readonly type: "notice"; readonly text: string }
-  /** Final: nothing after it is carried out or answered. */
+  /** No later request is executed. */
   | { readonly type: "fatal"; readonly error: ErrorMessage };

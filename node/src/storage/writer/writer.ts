@@ -1,7 +1,7 @@
 /**
- * What the writer thread does: carries out requests in order. Appends that wait share one frame of
- * the log and one sync, applies that wait share one batch of the state. Entries that are durable
- * may be applied while a frame is on its way to the disk. It stops for good at the first error.
+ * Executes requests in the writer thread, in order. Queued appends share one log frame and one sync
+ * (group commit), and queued applies share one state batch. Durable entries may be applied while
+ * the next frame is being synced. The first error stops the writer permanently.
  */
 
 import type { Engine, StateMachine } from "../../mvcc/index.ts";
@@ -23,11 +23,11 @@ export interface WriterPorts {
   monotonicMs(): number;
   /** Calls later, after requests that have arrived meanwhile. */
   defer(task: () => void): void;
-  /** The error, before the response that reports it: a simulated crash is none of ours. */
+  /** Called before the error is reported, so that the simulator can recognize its own crashes. */
   onError(error: unknown): void;
 }
 
-/** Requests that open or close an engine, which takes turns of the event loop. */
+/** Requests that open or close an engine, which is asynchronous. */
 type EngineRequest = Extract<
   SingleRequest,
   {
@@ -39,7 +39,7 @@ interface Limits {
   readonly groupBytesMax: number;
 }
 
-/** Gauges are sent when so much time has passed since the last. */
+/** Interval between two reports of the gauges. */
 const GAUGES_EVERY_MS = 1000;
 /** While requests wait, a step of removing old data is taken this often. */
 const REMOVE_EVERY_MS = 25;
@@ -72,12 +72,12 @@ export class Writer {
     this.#scheduleIdle();
   }
 
-  /** Takes requests without carrying them out: first collect all that have arrived. */
+  /** Queues requests without executing them, so that all that have arrived can be grouped. */
   enqueue(requests: readonly WriterRequest[]): void {
     this.#queue.push(...requests);
   }
 
-  /** Carries out what waits and can be done now. */
+  /** Executes the queued requests that can run now. */
   run(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -129,8 +129,9 @@ export class Writer {
   }
 
   /**
-   * Waits for the disk when there is nothing to do meanwhile: a lone write is sooner done so. What
-   * is durable but not applied will be asked for any moment, as soon as a quorum has it.
+   * Syncs synchronously if there is no other work, which is faster for a single write. If some
+   * durable entries aren't applied yet, an apply may arrive at any moment, so the sync is
+   * asynchronous.
    */
   #append(appends: readonly Append[]): void {
     const start = this.#ports.monotonicMs();
@@ -264,7 +265,7 @@ export class Writer {
     return { type: "installed", outcome: { summary, access } };
   }
 
-  /** Opening and closing engines takes turns of the event loop; requests wait meanwhile. */
+  /** Holds back other requests while an engine opens or closes. */
   #whileBusy(begin: (done: () => void) => void): void {
     this.#isBusy = true;
     begin(() => {
@@ -274,7 +275,7 @@ export class Writer {
     });
   }
 
-  /** Only when there is something to do then: each turn of the loop costs a lone write time. */
+  /** Only if there is work, because an extra event loop iteration slows down a single write. */
   #scheduleIdle(): void {
     if (this.#isIdleScheduled || this.#isStopped || this.#isBusy) return;
     if (!this.#data.hasChores && !this.#areGaugesDue()) return;
