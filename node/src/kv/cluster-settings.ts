@@ -1,13 +1,12 @@
 /**
- * What all members of a cluster use together, as part of the replicated state. Owns the feature
- * version of this program, the rule for a change, and the format of the row in the state. It must
- * never take a default for bytes that it can't read.
+ * The replicated cluster settings: the feature version (like etcd's cluster version) and the
+ * encryption key in use. This file has the rule for changing them, and their binary format.
  *
  *   settings  version (1), feature version u32, sealing key
  *   key       0 for none; or 1, then id and fingerprint as text
  *
- * How to add a command or a row format: raise FEATURE_VERSION by one, give the command that number
- * in command-numbers.ts, and write the new rows only while the settings have at least that number.
+ * To add a command or a row format, raise FEATURE_VERSION by one, give the command that version in
+ * codec/command.ts, and write the new rows only once the settings have it (docs/adr/0006).
  */
 import {
   type ByteReader,
@@ -18,10 +17,10 @@ import {
 import { nothingToReencrypt, type ReencryptionView, reencryptionAfter } from "./reencryption.ts";
 import type { ClusterSettings, Command, SealingKey } from "./types.ts";
 
-/** Highest feature version that this program supports. Never falls, never above 255. */
+/** The highest feature version that this binary supports. Never decreases; at most 255. */
 export const FEATURE_VERSION = 1;
 
-/** Of a store that nobody has written to. */
+/** The revision of a new store. */
 const FIRST_REVISION = 1;
 
 /** A cluster before its first change of the settings. */
@@ -29,7 +28,7 @@ export const FIRST_SETTINGS: ClusterSettings = { featureVersion: 1, sealingKey: 
 
 const FORMAT_VERSION = 1;
 
-/** @throws NewerVersionError when this program doesn't support `needed` */
+/** @throws NewerVersionError when this binary doesn't support `needed` */
 export function checkFeatureVersion(needed: number): void {
   if (needed > FEATURE_VERSION) {
     throw new NewerVersionError("feature version", needed, FEATURE_VERSION);
@@ -105,7 +104,7 @@ export function writeClusterSettings(writer: ByteWriter, settings: ClusterSettin
 }
 
 /**
- * The feature version comes first: a program that doesn't support it reads nothing behind it.
+ * The feature version comes first: an older binary must not read further.
  * @throws DecodeError, NewerVersionError
  */
 export function readClusterSettings(reader: ByteReader): ClusterSettings {

@@ -1,4 +1,7 @@
-/** The state machine's entry point. */
+/**
+ * The key-value data model: commands, the rules that apply them (apply/), and their binary formats
+ * (codec/). Everything here is deterministic and does no I/O.
+ */
 
 export { applyCommand, isTriedAgain, keysRead, readsRange } from "./apply/apply.ts";
 export { DELETION_BYTES_MAX, leaseAfter, leasedKeyBytes } from "./apply/lease.ts";

@@ -1,21 +1,19 @@
 /**
- * Where everything lives in the one ordered key space of the state (docs/adr/0002). The first byte
- * is a tag, so that one iterator sees one consistent state of data and meta data. Tags sort meta
- * data first, so that a scan reads the revision and then the keys in one pass.
+ * The layout of the state in the engine's ordered key space (docs/adr/0002-state-layout.md). The
+ * first byte is a tag, like a bucket in etcd. Metadata sorts first, so that one iterator reads the
+ * revision and then the keys from the same view. `~` marks a number that is stored inverted.
  *
- *   0x01 name                              meta data
- *   0x02 key                               current record; raw order is the user's order
- *   0x03 ~history segment u64, escaped key, ~revision u64
- *                                          superseded record or tombstone, newest first
- *   0x04 revision u64, sub u32             events up to this one (event-codec.ts)
- *   0x05 revision u64, key                 value that is too large for its record (record-codec.ts)
- *   0x06 ~history segment u64, revision u64, key       such a value that was superseded in the
- *   history segment 0x07 lease u64                         lease (lease-codec.ts) 0x08 lease u64,
- *   key                    that the key has the lease 0x09 number u64
- *   idempotency records from this one on, in order
- *                                          (idempotency-codec.ts)
- *   0x0a revision u64, sub u32             records that were superseded up to this change
- *                                          (packed-history.ts)
+ *   0x01 name                            metadata (mvcc/meta.ts)
+ *   0x02 key                             current record (codec/record.ts)
+ *   0x03 ~segment u64, escaped key, ~revision u64
+ *                                        superseded record or tombstone, newest first
+ *   0x04 revision u64, sub u32           events up to this one (codec/event.ts)
+ *   0x05 revision u64, key               detached value, which is too large for its record
+ *   0x06 ~segment u64, revision u64, key marks a detached value as superseded in the segment
+ *   0x07 lease u64                       lease (codec/lease.ts)
+ *   0x08 lease u64, key                  attaches the key to the lease
+ *   0x09 number u64                      idempotency records from this one on (codec/idempotency.ts)
+ *   0x0a revision u64, sub u32           records superseded up to here (codec/packed-history.ts)
  */
 import { DecodeError } from "../codec/index.ts";
 import { readU64, type Scratch, writeU64 } from "./codec/record.ts";
@@ -68,8 +66,8 @@ export function tagRange(tag: number): KeyRange {
 }
 
 /**
- * The first key behind all keys that start with `prefix`, for use as the end of a range. Empty (to
- * the last key) when there is none: for an empty prefix and for one of 0xff bytes only.
+ * The end of the range of all keys with this prefix (etcd's `GetPrefixRangeEnd`). Empty, which
+ * means unbounded, if the prefix is empty or has only 0xff bytes.
  */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at -= 1) {
@@ -100,9 +98,8 @@ export function currentRange(start: Uint8Array, end: Uint8Array): KeyRange {
 }
 
 /**
- * The history is kept in history segments, newest first, so that old ones go as a whole. A history
- * segment is named by its first revision and holds what was superseded from then on until the next
- * one's first.
+ * The rows of one history segment. A segment is named by its first revision, and holds what was
+ * superseded from then until the next segment starts. Segments sort from newest to oldest.
  */
 export function historySegmentRange(segment: Revision): KeyRange {
   return {
@@ -162,12 +159,12 @@ export function historyRange(segment: Revision, start: Uint8Array, end: Uint8Arr
   };
 }
 
-/** Where a version is once it is superseded, or the tombstone of a deletion. */
+/** The parts of the key of a superseded record or a tombstone. */
 export interface HistoryPlace {
-  /** In which it was superseded; of a tombstone: in which the key was deleted. */
+  /** The segment in which the record was superseded or the key was deleted. */
   readonly segment: Revision;
   readonly key: Uint8Array;
-  /** Which made the version; of a tombstone: which deleted the key. */
+  /** The revision that wrote the record or deleted the key. */
   readonly revision: Revision;
 }
 
@@ -189,7 +186,7 @@ export function historyKeyBytes(key: Uint8Array): number {
 /**
  * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01: order is
  * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions
- * are inverted, so that the newest comes first. @returns the offset behind it
+ * are inverted, so that the newest comes first. @returns the offset after it
  */
 export function writeHistoryKey(scratch: Scratch, at: number, place: HistoryPlace): number {
   const { bytes, view } = scratch;
@@ -343,7 +340,9 @@ export function recordBlockRange(from: number): KeyRange {
   };
 }
 
-/** Where an event is: `sub` counts the changes of one revision from 0. */
+/**
+ * Identifies an event, like etcd's `Revision{Main, Sub}`. `sub` counts from 0 within a revision.
+ */
 export interface EventPlace {
   readonly revision: Revision;
   readonly sub: number;
@@ -355,19 +354,22 @@ export function eventKey(place: EventPlace): Uint8Array {
   return bytes;
 }
 
-/** Where the records are that were superseded up to `place`. */
+/** The key of the row with the records that were superseded up to `position`. */
 export function packedHistoryKey(place: EventPlace): Uint8Array {
   const bytes = eventKey(place);
   bytes[0] = TAG_PACKED_HISTORY;
   return bytes;
 }
 
-/** The place that a `packedHistoryKey` was made of. @throws DecodeError */
+/**
+ * Decodes a `packedHistoryKey`.
+ * @throws DecodeError
+ */
 export function packedHistoryPlace(stored: Uint8Array): EventPlace {
   return decodePlace(stored, TAG_PACKED_HISTORY);
 }
 
-/** Encodes an event's key at `at`. @returns the offset behind it */
+/** Encodes an event's key at `at`. @returns the offset after it */
 export function writeEventKey(scratch: Scratch, at: number, place: EventPlace): number {
   scratch.bytes[at] = TAG_EVENT;
   writeU64(scratch.view, at + 1, place.revision);

@@ -1,6 +1,6 @@
 /**
  * Re-encryption of all values with the cluster's sealing key, as part of the replicated state. The
- * leader reads and encrypts, everybody applies the same bytes. It must never count a key as done
+ * leader reads and encrypts, all members apply the same bytes. It must never count a key as done
  * whose value could still have another encryption key.
  *
  *   state    version (1), started at u64, keys done u64, revision u64, ended at u64, next
@@ -23,7 +23,7 @@ import { toRevision } from "./types.ts";
 const FORMAT_VERSION = 1;
 /** A key's length, one byte of key, a revision and a value's length. */
 const VALUE_BYTES_MIN = 17;
-/** Where the id of the key is in a sealed value (crypto/value-cipher.ts): behind its length. */
+/** Where the id of the key is in a sealed value (crypto/value-cipher.ts): after its length. */
 const ID_AT = 2;
 
 export type ReencryptCommand = Extract<Command, { readonly type: "reencrypt" }>;
@@ -67,7 +67,7 @@ export function* valuesInForce(
   }
 }
 
-/** How far it is after a command; undefined: the command changes nothing about it. */
+/** The progress after a command; undefined if the command doesn't change it. */
 export function reencryptionAfter(
   { index, timestampMs, revision, settings }: Omit<ReencryptionView, "get">,
   command: ReencryptCommand | { readonly type: "beginReencryption" },
@@ -92,7 +92,7 @@ export function reencryptionAfter(
   };
 }
 
-/** Of an empty store: it's done, so a key that is only added to the key ring begins none. */
+/** The progress of an empty store: complete, so adding a key to the key ring starts nothing. */
 export function nothingToReencrypt({
   index,
   timestampMs,

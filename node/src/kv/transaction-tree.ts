@@ -1,4 +1,4 @@
-/** Walks a transaction. */
+/** Traverses and rewrites the nested branches of a transaction. apply/transaction.ts runs it. */
 import type { Transaction, TransactionOperation, TransactionPut } from "./types.ts";
 
 /** Maximum nesting depth of transactions, including the outermost one. */

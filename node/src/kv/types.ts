@@ -1,9 +1,9 @@
 /**
- * The vocabulary of the state machine: etcd's data model. One global revision; every effect of one
- * command has one revision and nothing else moves it; it never goes back.
+ * The types of the state machine, which has etcd's data model. The store has one revision, which
+ * never decreases. All effects of a command share one new revision, and nothing else advances it.
  */
 
-/** The global revision: 1 when nothing was ever written, then one more per effective command. */
+/** The store's revision: 1 in a new cluster, plus one for each command that changes keys. */
 export type Revision = number & { readonly __brand: "Revision" };
 
 /** Brands a revision. @throws RangeError unless it is a safe integer of at least 0. */
@@ -14,13 +14,13 @@ export function toRevision(value: number): Revision {
   return value as Revision;
 }
 
-/** What is known of a record without its value. */
+/** A key's metadata, as in etcd's `mvccpb.KeyValue`. */
 export interface RecordMetadata {
   /** Revision of the last change. */
   readonly modRevision: Revision;
-  /** Revision at which the key came into being, since its last deletion. */
+  /** Revision at which the key was last created. */
   readonly createRevision: Revision;
-  /** Changes since it came into being, from 1. */
+  /** 1 at creation, plus one for each later put. */
   readonly version: number;
   /** All 64 bits are in use, as in etcd. 0: no lease. */
   readonly lease: bigint;
@@ -28,11 +28,11 @@ export interface RecordMetadata {
 
 /** What is stored for a key that exists. */
 export interface KvRecord extends RecordMetadata {
-  /** The sealed value (crypto/): encrypted before it was proposed; opaque here. */
+  /** The value, which was encrypted before it was proposed (crypto/). Opaque here. */
   readonly value: Uint8Array;
 }
 
-/** A record whose value is in a row of its own (key-space.ts), because it is large. */
+/** A record whose value is so large that it is stored in a separate row (key-space.ts). */
 export interface DetachedRecord extends RecordMetadata {
   readonly value: null;
   readonly valueBytes: number;
@@ -51,6 +51,7 @@ export type Condition =
   /** If-Match with an ETag. Revision 0 never matches. */
   | { readonly type: "modRevision"; readonly revision: Revision };
 
+/** Creates or replaces a key. */
 export interface PutOperation {
   readonly type: "put";
   readonly key: Uint8Array;
@@ -59,6 +60,7 @@ export interface PutOperation {
   readonly lease?: bigint | "kept";
 }
 
+/** Deletes a key if it exists. */
 export interface DeleteOperation {
   readonly type: "delete";
   readonly key: Uint8Array;
@@ -68,7 +70,7 @@ export interface DeleteOperation {
 export interface Lease {
   /** Time after which the lease ends, unless it's renewed. */
   readonly ttlMs: number;
-  /** Who created it; opaque here. */
+  /** The identity that created it. Opaque here. */
   readonly owner: string;
 }
 
@@ -76,7 +78,7 @@ export type LeaseEnd = "expired" | "revoked";
 
 /** A lease as its row holds it. */
 export interface StoredLease extends Lease {
-  /** What deleting its keys takes at most, see leases.ts. */
+  /** Upper bound on the bytes that deleting its keys writes (`leasedKeyBytes`). */
   readonly keyBytes: number;
   /** The log entry that granted it. Distinguishes it from an earlier lease with this ID. */
   readonly grantedAt: number;
@@ -128,6 +130,7 @@ export interface Transaction<C = Comparison> {
   readonly failure: readonly TransactionOperation<C>[];
 }
 
+/** A put in a transaction (etcd's `PutRequest`). */
 export interface TransactionPut extends PutOperation {
   readonly returnsPrevious: boolean;
   /** The transaction fails with KEY_NOT_FOUND if the key doesn't exist. */
@@ -141,6 +144,7 @@ export interface TransactionPut extends PutOperation {
   readonly valueRevision?: Revision;
 }
 
+/** One operation in a branch of a transaction (etcd's `RequestOp`). */
 export type TransactionOperation<C = Comparison> =
   | TransactionPut
   | { readonly type: "delete"; readonly range: KeySpan; readonly returnsPrevious: boolean }
@@ -165,13 +169,13 @@ export interface TransactionLimits {
 /** A key of the key ring that seals values. Exposes no key material. */
 export interface SealingKey {
   readonly id: string;
-  /** Tells two keys with the same id apart, and keys of different key rings. */
+  /** Distinguishes different keys with the same ID. */
   readonly fingerprint: string;
 }
 
-/** What all members use together. */
+/** Replicated settings, which all members use. */
 export interface ClusterSettings {
-  /** Commands and row formats up to this version may be used. Never falls. */
+  /** Commands and row formats up to this version may be used. Never decreases. */
   readonly featureVersion: number;
   /** Every node seals new values with it; null before the first leader has chosen one. */
   readonly sealingKey: SealingKey | null;
@@ -179,17 +183,19 @@ export interface ClusterSettings {
   readonly reencryption?: Reencryption;
 }
 
-/** How far all values are encrypted with the sealing key. */
+/** The progress of re-encrypting all values with the sealing key. */
 export interface Reencryption {
   /** The log entry that began it. Later entries store no value with another key. */
   readonly startedAt: number;
-  /** Keys that it has passed. */
+  /** Number of keys processed so far. */
   readonly keysDone: number;
   /** The current values of all keys before this one are done; null: those of all keys. */
   readonly next: Uint8Array | null;
-  /** When it was done: the store's revision. What was superseded up to there was left out. */
+  /**
+   * The store's revision at completion. Values that were superseded by then weren't re-encrypted.
+   */
   readonly revision: Revision;
-  /** When it was done: the time of its leader, ms since 1970. */
+  /** The leader's time at completion, in ms since 1970. */
   readonly endedAtMs: number;
 }
 
@@ -201,22 +207,22 @@ export interface ReencryptedValue {
   readonly value: Uint8Array;
 }
 
-/** Names a write, so that it takes effect once, however often it arrives. */
+/** Identifies a write, so that it takes effect only once if it is retried. */
 export interface IdempotencyMark {
-  /** 16 bytes, made of the idempotency key and of who sent it. */
+  /** 16 bytes, derived from the idempotency key and the caller's identity. */
   readonly id: Uint8Array;
   /** 16 bytes that only the same request has. Opaque here. */
   readonly fingerprint: Uint8Array;
 }
 
-/** What is remembered of a write with an idempotency key. */
+/** The stored result of a write with an idempotency key. */
 export interface IdempotencyRecord extends IdempotencyMark {
   /** The replicated clock when it was made. */
   readonly atMs: number;
   readonly result: CommandResult;
 }
 
-/** What can take effect once: whatever clients write, and that a write was rejected. */
+/** The commands that can be made idempotent: client writes, and the rejection of one. */
 export type OnceCommand = Extract<
   Command,
   {
@@ -233,8 +239,8 @@ export type OnceCommand = Extract<
 >;
 
 /**
- * What can be proposed. The codec gives each type a number of its own and rejects numbers it does
- * not know.
+ * The payload of a log entry, like etcd's `InternalRaftRequest`. apply/apply.ts applies it, and
+ * codec/command.ts encodes it.
  */
 export type Command =
   | (PutOperation & { readonly condition: Condition })
@@ -252,7 +258,7 @@ export type Command =
   | ({ readonly type: "transaction" } & Transaction & TransactionLimits)
   /**
    * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.
-   * Inside of `once`, it keeps later copies of the request from taking effect.
+   * Inside `idempotent`, it keeps later copies of the request from taking effect.
    */
   | {
       readonly type: "readOnlyTransaction";
@@ -285,11 +291,11 @@ export type Command =
       readonly idle: readonly LeaseRef[];
       readonly renewed: readonly LeaseRef[];
     }
-  /** Does nothing if a command with the same mark is remembered; its record has the result. */
+  /** Applies `command` and stores its result, unless a result with the same mark is stored. */
   | { readonly type: "once"; readonly mark: IdempotencyMark; readonly command: OnceCommand }
-  /** Fails. Inside of `once`, no later copy of a rejected request can take effect. */
+  /** Fails. Inside `idempotent`, it keeps retries of a rejected request from taking effect. */
   | { readonly type: "reject"; readonly code: CommandFailure }
-  /** Forget history before `revision`; reads there answer COMPACTED afterwards. */
+  /** Discards the history before `revision`. Reads there then fail with REVISION_COMPACTED. */
   | { readonly type: "compact"; readonly revision: Revision }
   /**
    * Corruption check: the proposer's rolling state hash as it was after applying `index`. A replica
@@ -322,15 +328,15 @@ export type Command =
 
 /** Who proposed a command, so that the proposing node can respond to its client after apply. */
 export interface CommandHeader {
-  /** Random 48-bit number drawn by a node at each start: answers never reach another life. */
+  /** A random 48-bit number for each run of a process, so that results never reach a later run. */
   readonly origin: number;
-  /** Counts the proposals of that life. Has 64 bits: 32 would be used up within days. */
+  /** Counts the proposals of that run. It has 64 bits, because 32 would overflow within days. */
   readonly sequence: number;
   /** Wall clock of the leader when it proposed, ms since 1970; the only time a command knows. */
   readonly timestampMs: number;
 }
 
-/** What applying a command came to, for the node that proposed it. */
+/** The result of applying a command, for the node that proposed it. */
 export type CommandResult =
   | {
       readonly type: "put";
@@ -357,11 +363,11 @@ export type CommandResult =
     }
   | { readonly type: "checkpointed"; readonly revision: Revision }
   | { readonly type: "granted"; readonly revision: Revision; readonly lease: bigint }
-  /** Nothing changed: the record with this number has what an earlier copy came to. */
+  /** A duplicate, which changed nothing. The idempotency record with this number has the result. */
   | { readonly type: "repeated"; readonly revision: Revision; readonly record: number }
   | { readonly type: "compacted"; readonly revision: Revision; readonly compactRevision: Revision }
   | { readonly type: "verified"; readonly revision: Revision }
-  /** The settings of the cluster are what they are now; the state's summary has them. */
+  /** A settings or re-encryption command was applied. The state's summary has the settings. */
   | { readonly type: "settings"; readonly revision: Revision }
   | {
       readonly type: "failed";
@@ -381,7 +387,7 @@ export type CommandFailure =
   | "RANGE_TOO_LARGE"
   | "LEASE_EXISTS"
   | "LEASE_NOT_FOUND"
-  /** The lease has so many keys that they could hardly be deleted at once. */
+  /** The lease has as many keys as one command can delete. */
   | "LEASE_FULL"
   | "TOO_MANY_LEASES"
   /** Decided by a node before it proposes a write; only `reject` has it. */
@@ -392,6 +398,7 @@ export type CommandFailure =
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";
 
+/** The lease of a key that has none. */
 export const NO_LEASE = 0n;
 
 export const LEASE_ID_MAX: bigint = 2n ** 64n - 1n;

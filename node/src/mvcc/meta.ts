@@ -36,7 +36,6 @@ import type { StateSummary } from "../replica/index.ts";
 import type { Engine } from "./engine.ts";
 import { corrupt, decodeRow } from "./errors.ts";
 
-
 const FORMAT_VERSION = 1;
 
 /** Every member records its hash at the multiples of this index. */

@@ -63,14 +63,6 @@ import { drawHashSecret } from "./write/keyed-hash.ts";
 import { type EffectsOptions, PendingEffects } from "./write/pending-effects.ts";
 import { IDEMPOTENCY_LIMITS } from "./write/pending-idempotency.ts";
 
-
-
-
-
-
-
-
-
 export interface StateMachineOptions extends EffectsOptions {
   /** A batch is written after the entry that takes it to this size. */
   readonly batchBytesMax: number;

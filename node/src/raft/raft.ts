@@ -51,12 +51,6 @@ import { restoreNode } from "./restore.ts";
 import { becomeFollower, forgetLeader } from "./roles.ts";
 import { type HardState, higherIndex, type LogIndex, type Term } from "./types.ts";
 
-
-
-
-
-
-
 /**
  * Creates a member's Raft core from the state on its disk.
  * @param random returns a number in [0, 1), for election timeouts and read batch numbers

@@ -14,8 +14,6 @@ import {
   toLogIndex,
 } from "./types.ts";
 
-
-
 /**
  * A follower catches up in rounds: each one ends when the follower has what the log held when the
  * round began (thesis §4.2.1).

@@ -1,8 +1,3 @@
-
-
-
-
-
 /** A Raft term; 0 before the first election. */
 export type Term = number & { readonly __brand: "Term" };
 /** The position of an entry in the replicated log; the first entry has index 1. */

@@ -20,11 +20,9 @@ import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delet
 import { type EffectSink, failed, type StateView } from "./state.ts";
 import { applyTransaction } from "./transaction.ts";
 
-
-
-
-
-/** Carries out `command`. @returns what its proposer is told */
+/**
+ * Applies one command and returns its result. A rejection is a `failed` result, not an exception.
+ */
 export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
   switch (command.type) {
     case "put":
@@ -55,7 +53,7 @@ export function applyCommand(view: StateView, sink: EffectSink, command: Command
     case "verifyHash":
       return { type: "verified", revision: view.revision };
     case "changeSettings":
-    // Not about keys: the state store keeps the settings (cluster-settings.ts).
+    // The caller applies these with `settingsAfter` (cluster-settings.ts).
     case "beginReencryption":
       return { type: "settings", revision: view.revision };
     case "reencrypt":
@@ -71,13 +69,13 @@ function applyOnce(
   const record = view.recordOf(mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
   const result = applyCommand(view, sink, command);
-  // A rejection is remembered too: its client knows that nothing happened, so nothing may happen
-  // when a copy of the request arrives late. After a conflict, the proposer tries again.
+  // A rejection is stored too: the client knows that nothing happened, so a late duplicate must not
+  // take effect. The exception is a failure that the proposer retries.
   if (result.type !== "failed" || !isTriedAgain(result.code)) sink.remember(mark, result);
   return result;
 }
 
-/** Whether the same request may well succeed with another command. */
+/** Whether the proposer retries the request with a new command after this failure. */
 export function isTriedAgain(code: CommandFailure): boolean {
   return code === "CONFLICT" || code === "SEALING_KEY_REPLACED";
 }
@@ -100,7 +98,7 @@ function applyCompact(view: StateView, sink: EffectSink, revision: Revision): Co
   return { type: "compacted", revision: view.revision, compactRevision: revision };
 }
 
-/** What a command looks at before it changes anything, so that it can be read ahead. Pure. */
+/** The keys and ranges that a transaction may read. */
 function spansOf(transaction: Transaction): readonly KeySpan[] {
   return [
     ...allComparisons(transaction).map(({ range }) => range),
@@ -113,7 +111,7 @@ function spansOf(transaction: Transaction): readonly KeySpan[] {
 
 const noKeys: readonly Uint8Array[] = [];
 
-/** Keys whose current records the command looks at, beside those of ranges. */
+/** The single keys that a command reads, which the caller can prefetch. */
 export function keysRead(command: Command): readonly Uint8Array[] {
   switch (command.type) {
     case "put":
@@ -142,7 +140,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
   }
 }
 
-/** Whether the command reads rows that aren't read ahead: of ranges, or of large values. */
+/** Whether the command reads rows that can't be prefetched: ranges or detached values. */
 export function readsRange(command: Command): boolean {
   return (
     (command.type === "once" && readsRange(command.command)) ||

@@ -1,6 +1,7 @@
 /**
- * What commands do to leases, and which keys a lease takes. Ending a lease deletes all of its keys
- * in one revision, so it must never have more of them than one command can delete.
+ * Applies the lease commands (grant, revoke, expire, checkpoint), and checks the lease of a put.
+ * Ending a lease deletes all of its keys in one revision, as in etcd, so a lease must never have
+ * more keys than one command can delete.
  */
 import { ATTACHED_VALUE_BYTES_MAX, RECORD_HEADER_BYTES } from "../codec/record.ts";
 import type {
@@ -21,8 +22,8 @@ export const DELETION_BYTES_MAX: number = 16 * 1024 * 1024;
 export const KEY_COPIES = 4;
 
 /**
- * What deleting `key` takes at most, whatever its record is then. So a lease is only counted again
- * when it gets or loses a key, and not at each change of one. Keys of 50 bytes: 13,000 fit.
+ * Upper bound on the bytes that deleting `key` writes, whatever its record is by then. A lease's
+ * total therefore changes only when it gains or loses a key. A lease fits 13,000 keys of 50 bytes.
  */
 export function leasedKeyBytes(key: Uint8Array): number {
   return KEY_COPIES * key.length + RECORD_HEADER_BYTES + ATTACHED_VALUE_BYTES_MAX;
@@ -37,8 +38,8 @@ export function leaseAfter(
 }
 
 /**
- * Why the leases of these operations don't take their keys; null: they do. Room that the same
- * command frees doesn't count.
+ * Why these puts can't attach their keys to their leases, or null if they can. Capacity that the
+ * same command frees doesn't count.
  */
 export function leaseRejection(
   view: LeaseView,

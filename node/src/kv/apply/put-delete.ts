@@ -1,4 +1,4 @@
-/** Puts and deletes. */
+/** Applies puts, deletes, range deletes and batches. A transaction's writes are one batch. */
 import { recordBytes } from "../codec/record.ts";
 import { isSealedForNow } from "../reencryption.ts";
 import type {
@@ -32,7 +32,7 @@ export function applyPut(
   const revision = nextRevision(view);
   sink.put(command.key, changed(command, revision, previous), previous);
   const result = { type: "put", revision, created: previous === undefined } as const;
-  // A copy of the request has to learn which lease the first one gave to the key.
+  // A retry of the request must learn which lease the first attempt attached.
   return typeof command.lease === "bigint" ? { ...result, lease: command.lease } : result;
 }
 
@@ -134,7 +134,7 @@ function changed(
   };
 }
 
-// Its decoder gives each of the 256 bytes a character of its own: equal strings, equal keys.
+// Maps each byte to a distinct character, so strings are equal exactly if the keys are.
 const singleByte = new TextDecoder("latin1");
 
 function hasDuplicateKey(operations: readonly { readonly key: Uint8Array }[]): boolean {

@@ -1,4 +1,4 @@
-/** What commands read from and write to. */
+/** The interfaces through which a command reads and changes the state. mvcc/write/ has both. */
 import type { ReencryptionView } from "../reencryption.ts";
 import type {
   CommandFailure,
@@ -31,7 +31,7 @@ export interface StateView extends LeaseView, ReencryptionView {
   readonly leases: number;
   /** Keys that have the lease, in order, as they were when the iteration began. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
-  /** The number of the record of a command with this mark; null: none is remembered. */
+  /** The number of the idempotency record with this mark, or null. */
   recordOf(mark: IdempotencyMark): number | null;
 }
 
@@ -54,6 +54,7 @@ export interface EffectSink {
 
 const NO_REVISION = toRevision(0);
 
+/** The result of a rejected command. */
 export function failed(
   view: StateView,
   code: CommandFailure,
@@ -71,7 +72,7 @@ export function nextRevision(view: StateView): Revision {
   return toRevision(view.revision + 1);
 }
 
-/** What the rules for puts need to know. */
+/** What a put needs to check its lease. */
 export interface LeaseView {
   get(key: Uint8Array): RecordMetadata | undefined;
   lease(id: bigint): { readonly keyBytes: number } | undefined;

@@ -1,5 +1,5 @@
 /**
- * The semantics of a transaction, as in etcd (server/etcdserver/txn). All comparisons see the state
+ * Applies a transaction, with the semantics of etcd (server/etcdserver/txn). All comparisons see the state
  * before the transaction. Each operation sees the effects of those before it.
  *
  * The evaluation is a generator that yields its reads, because it has two drivers. The state
@@ -26,6 +26,57 @@ import { DELETION_BYTES_MAX } from "./lease.ts";
 import { applyBatch, deletionBytes } from "./put-delete.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
 
+/** Evaluates a committed transaction, and applies its writes in one revision. */
+export function applyTransaction(
+  view: StateView,
+  sink: EffectSink,
+  command: Extract<Command, { readonly type: "transaction" }>,
+): CommandResult {
+  const read = transactionReader(view);
+  const evaluation = evaluate<StoredRecord>(command, command);
+  let step = evaluation.next();
+  while (!step.done) step = evaluation.next(read(step.value));
+  if (step.value.type === "failed") return failed(view, step.value.code);
+  const { succeeded, writes } = step.value;
+  const result = applyBatch(
+    view,
+    sink,
+    writes.map((write) => toOperation(view, write)),
+  );
+  if (result.type === "failed") return result;
+  return { type: "transaction", revision: result.revision, succeeded, changes: writes.length };
+}
+
+/** Heap that the objects of a row take, however short it is. */
+const ROW_BYTES_MIN = 256;
+
+/** Serves the reads of one transaction. Its rows stay in memory, and share a delete's budget. */
+function transactionReader(view: StateView): (read: Read) => Rows<StoredRecord> {
+  let heldBytes = 0;
+  return ({ range: { start, end }, limit }) => {
+    if (end === null) {
+      const record = view.get(start);
+      return { rows: record === undefined ? [] : [{ key: start, record }], more: false };
+    }
+    const rows: Row<StoredRecord>[] = [];
+    for (const row of view.range(start, end)) {
+      heldBytes += Math.max(ROW_BYTES_MIN, deletionBytes(row.key, row.record));
+      if (rows.length === limit || heldBytes > DELETION_BYTES_MAX) return { rows, more: true };
+      rows.push(row);
+    }
+    return { rows, more: false };
+  };
+}
+
+function toOperation(
+  view: StateView,
+  { key, put, previous }: OwnWrite<StoredRecord>,
+): PutOperation | DeleteOperation {
+  if (put === null) return { type: "delete", key };
+  if (!(put.keepsValue && previous) || previous.modRevision === put.valueRevision) return put;
+  return { ...put, value: previous.value ?? view.detachedValue(key, previous.modRevision) };
+}
+
 /** A key and its record. */
 export interface Row<R extends StoredRecord> {
   readonly key: Uint8Array;
@@ -51,73 +102,6 @@ export interface OwnWrite<R extends StoredRecord> {
 export type SeenKey<R extends StoredRecord> =
   | Row<R>
   | { readonly key: Uint8Array; readonly put: TransactionPut; readonly previous: R | null };
-
-function compareKeys(one: Uint8Array, other: Uint8Array): number {
-  const length = Math.min(one.length, other.length);
-  for (let at = 0; at < length; at += 1) {
-    const difference = (one[at] ?? 0) - (other[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return one.length - other.length;
-}
-
-export class OwnWrites<R extends StoredRecord> {
-  /** In the order of the operations, which is also the order of the events. */
-  readonly all: OwnWrite<R>[] = [];
-  readonly #sorted: OwnWrite<R>[] = [];
-
-  /** Returns false, and adds nothing, if the key has been written already. */
-  add(write: OwnWrite<R>): boolean {
-    const at = this.#firstFrom(write.key);
-    if (this.#has(at, write.key)) return false;
-    this.#sorted.splice(at, 0, write);
-    this.all.push(write);
-    return true;
-  }
-
-  /** The writes in a range, in key order. */
-  within({ start, end }: KeySpan): readonly OwnWrite<R>[] {
-    const first = this.#firstFrom(start);
-    if (end === null) return this.#sorted.slice(first, this.#has(first, start) ? first + 1 : first);
-    return this.#sorted.slice(first, end.length === 0 ? undefined : this.#firstFrom(end));
-  }
-
-  #has(at: number, key: Uint8Array): boolean {
-    const found = this.#sorted[at];
-    return found !== undefined && compareKeys(found.key, key) === 0;
-  }
-
-  #firstFrom(key: Uint8Array): number {
-    let [low, high] = [0, this.#sorted.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareKeys(this.#sorted[middle]?.key ?? key, key) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-}
-
-/** Lays the writes in a range over its stored rows. Both are in key order, and so is the result. */
-export function overlay<R extends StoredRecord>(
-  { rows, more }: Rows<R>,
-  written: readonly OwnWrite<R>[],
-): readonly SeenKey<R>[] {
-  const keys: SeenKey<R>[] = [];
-  let next = 0;
-  for (const { key, put, previous = null } of written) {
-    let row = rows[next];
-    for (; row !== undefined && compareKeys(row.key, key) < 0; row = rows[next]) {
-      keys.push(row);
-      next += 1;
-    }
-    // Stored keys that weren't read may come before this one.
-    if (row === undefined && more) break;
-    if (row !== undefined && compareKeys(row.key, key) === 0) next += 1;
-    if (put !== null) keys.push({ key, put, previous });
-  }
-  return keys.concat(rows.slice(next));
-}
 
 /** Maximum number of keys that a transaction changes. Every replica holds them all in memory. */
 const CHANGES_MAX = 10_000;
@@ -329,52 +313,69 @@ class Evaluation<R extends StoredRecord> {
   }
 }
 
-export function applyTransaction(
-  view: StateView,
-  sink: EffectSink,
-  command: Extract<Command, { readonly type: "transaction" }>,
-): CommandResult {
-  const read = transactionReader(view);
-  const evaluation = evaluate<StoredRecord>(command, command);
-  let step = evaluation.next();
-  while (!step.done) step = evaluation.next(read(step.value));
-  if (step.value.type === "failed") return failed(view, step.value.code);
-  const { succeeded, writes } = step.value;
-  const result = applyBatch(
-    view,
-    sink,
-    writes.map((write) => toOperation(view, write)),
-  );
-  if (result.type === "failed") return result;
-  return { type: "transaction", revision: result.revision, succeeded, changes: writes.length };
+function compareKeys(one: Uint8Array, other: Uint8Array): number {
+  const length = Math.min(one.length, other.length);
+  for (let at = 0; at < length; at += 1) {
+    const difference = (one[at] ?? 0) - (other[at] ?? 0);
+    if (difference !== 0) return difference;
+  }
+  return one.length - other.length;
 }
 
-/** Heap that the objects of a row take, however short it is. */
-const ROW_BYTES_MIN = 256;
+export class OwnWrites<R extends StoredRecord> {
+  /** In the order of the operations, which is also the order of the events. */
+  readonly all: OwnWrite<R>[] = [];
+  readonly #sorted: OwnWrite<R>[] = [];
 
-/** Serves the reads of one transaction. Its rows stay in memory, and share a delete's budget. */
-function transactionReader(view: StateView): (read: Read) => Rows<StoredRecord> {
-  let heldBytes = 0;
-  return ({ range: { start, end }, limit }) => {
-    if (end === null) {
-      const record = view.get(start);
-      return { rows: record === undefined ? [] : [{ key: start, record }], more: false };
+  /** Returns false, and adds nothing, if the key has been written already. */
+  add(write: OwnWrite<R>): boolean {
+    const at = this.#firstFrom(write.key);
+    if (this.#has(at, write.key)) return false;
+    this.#sorted.splice(at, 0, write);
+    this.all.push(write);
+    return true;
+  }
+
+  /** The writes in a range, in key order. */
+  within({ start, end }: KeySpan): readonly OwnWrite<R>[] {
+    const first = this.#firstFrom(start);
+    if (end === null) return this.#sorted.slice(first, this.#has(first, start) ? first + 1 : first);
+    return this.#sorted.slice(first, end.length === 0 ? undefined : this.#firstFrom(end));
+  }
+
+  #has(at: number, key: Uint8Array): boolean {
+    const found = this.#sorted[at];
+    return found !== undefined && compareKeys(found.key, key) === 0;
+  }
+
+  #firstFrom(key: Uint8Array): number {
+    let [low, high] = [0, this.#sorted.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareKeys(this.#sorted[middle]?.key ?? key, key) < 0) low = middle + 1;
+      else high = middle;
     }
-    const rows: Row<StoredRecord>[] = [];
-    for (const row of view.range(start, end)) {
-      heldBytes += Math.max(ROW_BYTES_MIN, deletionBytes(row.key, row.record));
-      if (rows.length === limit || heldBytes > DELETION_BYTES_MAX) return { rows, more: true };
-      rows.push(row);
-    }
-    return { rows, more: false };
-  };
+    return low;
+  }
 }
 
-function toOperation(
-  view: StateView,
-  { key, put, previous }: OwnWrite<StoredRecord>,
-): PutOperation | DeleteOperation {
-  if (put === null) return { type: "delete", key };
-  if (!(put.keepsValue && previous) || previous.modRevision === put.valueRevision) return put;
-  return { ...put, value: previous.value ?? view.detachedValue(key, previous.modRevision) };
+/** Lays the writes in a range over its stored rows. Both are in key order, and so is the result. */
+export function overlay<R extends StoredRecord>(
+  { rows, more }: Rows<R>,
+  written: readonly OwnWrite<R>[],
+): readonly SeenKey<R>[] {
+  const keys: SeenKey<R>[] = [];
+  let next = 0;
+  for (const { key, put, previous = null } of written) {
+    let row = rows[next];
+    for (; row !== undefined && compareKeys(row.key, key) < 0; row = rows[next]) {
+      keys.push(row);
+      next += 1;
+    }
+    // Stored keys that weren't read may come before this one.
+    if (row === undefined && more) break;
+    if (row !== undefined && compareKeys(row.key, key) === 0) next += 1;
+    if (put !== null) keys.push({ key, put, previous });
+  }
+  return keys.concat(rows.slice(next));
 }

@@ -9,8 +9,8 @@
  *   18–25  leader's wall clock, ms since 1970, u64
  *   26–    the body, by type
  *
- * Input may come from a peer or a damaged disk: decoding throws DecodeError and nothing else. Its
- * kind NewerVersionError means that the command is whole and this program too old for it.
+ * Input may come from a peer or a damaged disk: decoding throws only DecodeError. Its subclass
+ * NewerVersionError means that the command is intact but needs a newer version.
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
 import {
@@ -41,7 +41,7 @@ import {
 import { failureOf, numberOfFailure } from "./result.ts";
 import { readFlag, readTransaction, transactionBytes, writeTransaction } from "./transaction.ts";
 
-/** The binary format of a compare-and-set guard: its type, and for an ETag also the revision. */
+/** A condition is encoded as its type, followed by the revision if it has one. */
 export const CONDITION_BYTES_MAX = 9;
 
 const CONDITION_NUMBERS = {
@@ -73,7 +73,7 @@ export function readCondition(reader: ByteReader): Condition {
   }
 }
 
-/** Numbers on disk and wire: never reuse one, never change one. */
+/** These numbers are stored on disk and sent to peers. Never reuse or change one. */
 export const COMMAND_NUMBERS = {
   put: 1,
   /** A put that names a lease, also in a batch. Other puts save the lease's eight bytes. */
@@ -176,7 +176,10 @@ export function encodeCommand(header: CommandHeader, command: Command): Uint8Arr
   return writer.finish();
 }
 
-/** @throws DecodeError when the bytes are no command; NewerVersionError for one from the future */
+/**
+ * Decodes a command.
+ * @throws DecodeError; NewerVersionError if the command needs a newer version
+ */
 export function decodeCommand(bytes: Uint8Array): {
   readonly header: CommandHeader;
   readonly command: Command;

@@ -1,14 +1,13 @@
 /**
- * The binary format of an event in the index by revision: what changed at (revision, sub). It holds
- * the revision that was superseded, so that what a watch tells of it is found without a search.
+ * The binary format of the events that watches read, indexed by (revision, sub) like etcd's `key`
+ * bucket. An event has the superseded revision, so that `prev_kv` is found without a search.
  *
  *   event  version (1), type (1 put, 2 delete), previousRevision u64 (0: the key did not exist),
  *          then the raw key up to the end
- *   block  version (1), then for each event u32 length, its place as in key-space.ts, the event
+ *   block  version (1), then for each event u32 length, its key as in key-space.ts, the event
  *
- * A block holds consecutive events and lies at the place of the last one, so that the first block
- * at or after a place is the one with its event. How many are in one is no part of the replicated
- * state.
+ * A block holds consecutive events and has the key of the last one, so a seek to an event finds its
+ * block. Block boundaries aren't replicated.
  */
 import { ByteReader, DecodeError } from "../../codec/index.ts";
 import { decodeEventKey, EVENT_KEY_BYTES, type EventPlace } from "../key-space.ts";
@@ -25,7 +24,7 @@ export const EVENT_BLOCK_FORMAT = 1;
 /** Bytes of the length before each event of a block. */
 export const EVENT_LENGTH_BYTES = 4;
 
-/** An event as stored, without its place. */
+/** An event as stored, without its revision. */
 export interface StoredEvent {
   readonly type: "put" | "delete";
   readonly key: Uint8Array;
@@ -37,7 +36,7 @@ export function eventBytes(key: Uint8Array): number {
   return HEADER_BYTES + key.length;
 }
 
-/** Encodes `event` at `at`. @returns the offset behind it */
+/** Encodes `event` at `at`. @returns the offset after it */
 export function writeEvent(scratch: Scratch, at: number, event: StoredEvent): number {
   scratch.bytes[at] = FORMAT_VERSION;
   scratch.bytes[at + 1] = TYPE_NUMBERS[event.type];

@@ -3,10 +3,10 @@
  *
  *   mark    id (16 bytes), fingerprint (16 bytes)
  *   record  mark, when it was made (u64, ms since 1970), result as type u8 and three u64
- *           (result-numbers.ts)
+ *           (result.ts)
  *   block   version (1), then up to RECORDS_PER_BLOCK records
  *
- * A record's number says where it is: in which block, and at which place there.
+ * A record's number determines its block and its position in the block.
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
 import type { IdempotencyMark, IdempotencyRecord } from "../types.ts";
@@ -57,7 +57,7 @@ export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord
 }
 
 /**
- * The record at one place of a block, without decoding the others; undefined: the block ends
+ * The record at one position in a block, without decoding the others; undefined: the block ends
  * before it. @throws DecodeError when the bytes are no block
  */
 export function decodeRecordInBlock(

@@ -3,7 +3,7 @@
  * is found by the change that superseded it, which is why a reader goes back from a newer version.
  *
  *   row     version (1), then for each record u32 length, entry
- *   entry   superseding revision u64, key bytes u32, key, record (record-codec.ts)
+ *   entry   superseding revision u64, key bytes u32, key, record (record.ts)
  *
  * Which records are in which row is no part of the replicated state.
  */
@@ -35,7 +35,7 @@ export function packedRecordBytes(key: Uint8Array, record: StoredRecord): number
   return KEY_AT + key.length + recordBytes(record);
 }
 
-/** Encodes an entry at `at`. @returns the offset behind it */
+/** Encodes an entry at `at`. @returns the offset after it */
 export function writePackedRecord(scratch: Scratch, at: number, packed: PackedRecord): number {
   const { supersededBy, key, record } = packed;
   writeU64(scratch.view, at, supersededBy);

@@ -79,7 +79,7 @@ export interface Scratch {
   readonly view: DataView;
 }
 
-/** Encodes `record` at `at`. @returns the offset behind it */
+/** Encodes `record` at `at`. @returns the offset after it */
 export function writeRecord(scratch: Scratch, at: number, record: StoredRecord): number {
   const { bytes, view } = scratch;
   bytes[at] = FORMAT_VERSION;

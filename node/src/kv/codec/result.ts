@@ -11,7 +11,7 @@ import {
   toRevision,
 } from "../types.ts";
 
-/** The number of a type is its place here. */
+/** A type's number is its index in this list. */
 const TYPES: readonly CommandResult["type"][] = [
   "put",
   "deleted",

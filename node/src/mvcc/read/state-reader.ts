@@ -46,10 +46,6 @@ import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scann
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
-
-
-
-
 /** Maximum size of the values that one `getMany` returns. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 

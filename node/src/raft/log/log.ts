@@ -16,8 +16,6 @@ import {
 import { EntryCache } from "./entry-cache.ts";
 import { type TermRun, TermRuns } from "./term-runs.ts";
 
-
-
 export class RaftLog {
   readonly #cache = new EntryCache();
   readonly #pendingWrites = new PendingWrites();
