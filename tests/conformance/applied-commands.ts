@@ -50,7 +50,7 @@ class Translator {
     const { revision } = this.#model;
     const { type } = this.#model.apply(command, entry, header.timestampMs);
     if (type === "failed" || type === "repeated") return null;
-    const applied = command.type === "once" ? command.command : command;
+    const applied = command.type === "idempotent" ? command.command : command;
     switch (applied.type) {
       case "put":
       case "delete":

@@ -3,7 +3,7 @@
  * (codec/). Everything here is deterministic and does no I/O.
  */
 
-export { applyCommand, isTriedAgain, keysRead, readsRange } from "./apply/apply.ts";
+export { applyCommand, isRetriedByProposer, keysRead, readsRange } from "./apply/apply.ts";
 export { DELETION_BYTES_MAX, leaseAfter, leasedKeyBytes } from "./apply/lease.ts";
 export type { EffectSink, StateView } from "./apply/state.ts";
 export type { Row, Rows, SeenKey } from "./apply/transaction.ts";
@@ -29,7 +29,7 @@ export {
 export {
   decodeCommand,
   encodeCommand,
-  isOnceCommand,
+  isRetryableCommand,
   neededFeatureVersion,
   readHeader,
   stampTimestamp,
@@ -74,11 +74,12 @@ export {
   currentRange,
   decodeEventKey,
   decodeHistoryKey,
+  decodePackedHistoryKey,
   EVENT_KEY_BYTES,
-  type EventPlace,
+  type EventPosition,
   eventKey,
   firstRecordAt,
-  type HistoryPlace,
+  type HistoryPosition,
   historyEnd,
   historyKey,
   historyKeyBytes,
@@ -91,7 +92,6 @@ export {
   leasedRange,
   leaseKey,
   packedHistoryKey,
-  packedHistoryPlace,
   prefixEnd,
   RECORDS_PER_BLOCK,
   recordBlockKey,
@@ -140,10 +140,10 @@ export type {
   LeaseEnd,
   LeaseRef,
   MetadataComparison,
-  OnceCommand,
   PutOperation,
   RecordMetadata,
   Reencryption,
+  RetryableCommand,
   Revision,
   SealingKey,
   StoredLease,

@@ -12,8 +12,9 @@
  *   0x06 ~segment u64, revision u64, key marks a detached value as superseded in the segment
  *   0x07 lease u64                       lease (codec/lease.ts)
  *   0x08 lease u64, key                  attaches the key to the lease
- *   0x09 number u64                      idempotency records from this one on (codec/idempotency.ts)
- *   0x0a revision u64, sub u32           records superseded up to here (codec/packed-history.ts)
+ *   0x09 number u64                      idempotency records from this one on
+ *   (codec/idempotency.ts) 0x0a revision u64, sub u32           records superseded up to here
+ *   (codec/packed-history.ts)
  */
 import { DecodeError } from "../codec/index.ts";
 import { readU64, type Scratch, writeU64 } from "./codec/record.ts";
@@ -160,7 +161,7 @@ export function historyRange(segment: Revision, start: Uint8Array, end: Uint8Arr
 }
 
 /** The parts of the key of a superseded record or a tombstone. */
-export interface HistoryPlace {
+export interface HistoryPosition {
   /** The segment in which the record was superseded or the key was deleted. */
   readonly segment: Revision;
   readonly key: Uint8Array;
@@ -169,13 +170,13 @@ export interface HistoryPlace {
 }
 
 /** The end of all versions of `key` in a history segment. */
-export function historyEnd(place: Pick<HistoryPlace, "segment" | "key">): Uint8Array {
-  return historyPrefix(place, TERMINATOR + 1);
+export function historyEnd(position: Pick<HistoryPosition, "segment" | "key">): Uint8Array {
+  return historyPrefix(position, TERMINATOR + 1);
 }
 
-export function historyKey(place: HistoryPlace): Uint8Array {
-  const bytes = new Uint8Array(historyKeyBytes(place.key));
-  writeHistoryKey({ bytes, view: new DataView(bytes.buffer) }, 0, place);
+export function historyKey(position: HistoryPosition): Uint8Array {
+  const bytes = new Uint8Array(historyKeyBytes(position.key));
+  writeHistoryKey({ bytes, view: new DataView(bytes.buffer) }, 0, position);
   return bytes;
 }
 
@@ -188,14 +189,14 @@ export function historyKeyBytes(key: Uint8Array): number {
  * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions
  * are inverted, so that the newest comes first. @returns the offset after it
  */
-export function writeHistoryKey(scratch: Scratch, at: number, place: HistoryPlace): number {
+export function writeHistoryKey(scratch: Scratch, at: number, position: HistoryPosition): number {
   const { bytes, view } = scratch;
   bytes[at] = TAG_HISTORY;
-  writeInverted(view, at + 1, place.segment);
-  const next = writeEscaped(bytes, at + HISTORY_SEGMENT_END, place.key);
+  writeInverted(view, at + 1, position.segment);
+  const next = writeEscaped(bytes, at + HISTORY_SEGMENT_END, position.key);
   bytes[next] = ESCAPE;
   bytes[next + 1] = TERMINATOR;
-  writeInverted(view, next + 2, place.revision);
+  writeInverted(view, next + 2, position.revision);
   return next + 2 + REVISION_BYTES;
 }
 
@@ -243,19 +244,19 @@ function writeEscaped(bytes: Uint8Array, at: number, key: Uint8Array): number {
 }
 
 function historyPrefix(
-  place: Pick<HistoryPlace, "segment" | "key">,
+  position: Pick<HistoryPosition, "segment" | "key">,
   terminator: number,
 ): Uint8Array {
-  const bytes = new Uint8Array(historyKeyBytes(place.key) - REVISION_BYTES);
-  bytes.set(historySegmentPrefix(place.segment));
-  const next = writeEscaped(bytes, HISTORY_SEGMENT_END, place.key);
+  const bytes = new Uint8Array(historyKeyBytes(position.key) - REVISION_BYTES);
+  bytes.set(historySegmentPrefix(position.segment));
+  const next = writeEscaped(bytes, HISTORY_SEGMENT_END, position.key);
   bytes[next] = ESCAPE;
   bytes[next + 1] = terminator;
   return bytes;
 }
 
 /** @throws DecodeError when the bytes are no history key */
-export function decodeHistoryKey(stored: Uint8Array): HistoryPlace {
+export function decodeHistoryKey(stored: Uint8Array): HistoryPosition {
   const keyEnd = stored.length - REVISION_BYTES - 2;
   if (keyEnd < HISTORY_SEGMENT_END || stored[0] !== TAG_HISTORY || stored[keyEnd] !== ESCAPE) {
     throw new DecodeError(`${stored.length} bytes are no history key`);
@@ -286,12 +287,12 @@ function unescapeKey(escaped: Uint8Array): Uint8Array {
 
 /** Where a lease is. */
 export function leaseKey(lease: bigint): Uint8Array {
-  return leasePlace(TAG_LEASE, lease, NO_KEY);
+  return leaseRowKey(TAG_LEASE, lease, NO_KEY);
 }
 
 /** Notes that `key` has `lease`. */
 export function leasedKey(lease: bigint, key: Uint8Array): Uint8Array {
-  return leasePlace(TAG_LEASED_KEY, lease, key);
+  return leaseRowKey(TAG_LEASED_KEY, lease, key);
 }
 
 /** The lease at `stored`, a `leaseKey`. */
@@ -311,7 +312,7 @@ export function leasedRange(lease: bigint): KeyRange {
   return { start, end };
 }
 
-function leasePlace(tag: number, lease: bigint, key: Uint8Array): Uint8Array {
+function leaseRowKey(tag: number, lease: bigint, key: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(LEASE_END + key.length);
   bytes[0] = tag;
   new DataView(bytes.buffer).setBigUint64(1, lease);
@@ -343,20 +344,20 @@ export function recordBlockRange(from: number): KeyRange {
 /**
  * Identifies an event, like etcd's `Revision{Main, Sub}`. `sub` counts from 0 within a revision.
  */
-export interface EventPlace {
+export interface EventPosition {
   readonly revision: Revision;
   readonly sub: number;
 }
 
-export function eventKey(place: EventPlace): Uint8Array {
+export function eventKey(position: EventPosition): Uint8Array {
   const bytes = new Uint8Array(EVENT_KEY_BYTES);
-  writeEventKey({ bytes, view: new DataView(bytes.buffer) }, 0, place);
+  writeEventKey({ bytes, view: new DataView(bytes.buffer) }, 0, position);
   return bytes;
 }
 
 /** The key of the row with the records that were superseded up to `position`. */
-export function packedHistoryKey(place: EventPlace): Uint8Array {
-  const bytes = eventKey(place);
+export function packedHistoryKey(position: EventPosition): Uint8Array {
+  const bytes = eventKey(position);
   bytes[0] = TAG_PACKED_HISTORY;
   return bytes;
 }
@@ -365,24 +366,24 @@ export function packedHistoryKey(place: EventPlace): Uint8Array {
  * Decodes a `packedHistoryKey`.
  * @throws DecodeError
  */
-export function packedHistoryPlace(stored: Uint8Array): EventPlace {
-  return decodePlace(stored, TAG_PACKED_HISTORY);
+export function decodePackedHistoryKey(stored: Uint8Array): EventPosition {
+  return decodePosition(stored, TAG_PACKED_HISTORY);
 }
 
 /** Encodes an event's key at `at`. @returns the offset after it */
-export function writeEventKey(scratch: Scratch, at: number, place: EventPlace): number {
+export function writeEventKey(scratch: Scratch, at: number, position: EventPosition): number {
   scratch.bytes[at] = TAG_EVENT;
-  writeU64(scratch.view, at + 1, place.revision);
-  scratch.view.setUint32(at + 9, place.sub);
+  writeU64(scratch.view, at + 1, position.revision);
+  scratch.view.setUint32(at + 9, position.sub);
   return at + EVENT_KEY_BYTES;
 }
 
 /** @throws DecodeError when the bytes are no event key */
-export function decodeEventKey(stored: Uint8Array): EventPlace {
-  return decodePlace(stored, TAG_EVENT);
+export function decodeEventKey(stored: Uint8Array): EventPosition {
+  return decodePosition(stored, TAG_EVENT);
 }
 
-function decodePlace(stored: Uint8Array, tag: number): EventPlace {
+function decodePosition(stored: Uint8Array, tag: number): EventPosition {
   if (stored.length !== EVENT_KEY_BYTES || stored[0] !== tag) {
     throw new DecodeError(`${stored.length} bytes are no key under tag ${tag}`);
   }

@@ -223,7 +223,7 @@ export interface IdempotencyRecord extends IdempotencyMark {
 }
 
 /** The commands that can be made idempotent: client writes, and the rejection of one. */
-export type OnceCommand = Extract<
+export type RetryableCommand = Extract<
   Command,
   {
     readonly type:
@@ -292,7 +292,11 @@ export type Command =
       readonly renewed: readonly LeaseRef[];
     }
   /** Applies `command` and stores its result, unless a result with the same mark is stored. */
-  | { readonly type: "once"; readonly mark: IdempotencyMark; readonly command: OnceCommand }
+  | {
+      readonly type: "idempotent";
+      readonly mark: IdempotencyMark;
+      readonly command: RetryableCommand;
+    }
   /** Fails. Inside `idempotent`, it keeps retries of a rejected request from taking effect. */
   | { readonly type: "reject"; readonly code: CommandFailure }
   /** Discards the history before `revision`. Reads there then fail with REVISION_COMPACTED. */

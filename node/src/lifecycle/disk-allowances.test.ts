@@ -38,7 +38,11 @@ test("who has stored their allowance can still delete, and others can write", ()
   const remove: Command = { type: "delete", key, condition };
   const clear: Command = { type: "batch", operations: [{ type: "delete", key }] };
   const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16) };
-  const repeatable: Command = { type: "once", mark, command: { type: "delete", key, condition } };
+  const repeatable: Command = {
+    type: "idempotent",
+    mark,
+    command: { type: "delete", key, condition },
+  };
   assert.deepEqual(take(allowances, "greedy", remove, clear, repeatable), [true, true, true]);
   assert.deepEqual(take(allowances, "modest", put, batch), [true, true]);
 });

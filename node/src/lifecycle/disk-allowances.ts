@@ -36,7 +36,7 @@ export function bytesStoredBy(command: Command): number {
       return allPuts(command).reduce((sum, put) => sum + bytesOfOne(put), 0);
     case "grantLease":
       return ROW_BYTES + command.owner.length;
-    case "once":
+    case "idempotent":
       return bytesStoredBy(command.command);
     default:
       return 0;

@@ -53,7 +53,7 @@ export function freeBytesFor(command: Command, reserve: number): number {
         : reserve / DELETE_DIVISOR;
     case "transaction":
       return allPuts(command).length > 0 ? reserve : reserve / DELETE_DIVISOR;
-    case "once":
+    case "idempotent":
       return freeBytesFor(command.command, reserve);
     case "delete":
     case "deleteRange":

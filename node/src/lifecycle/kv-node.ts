@@ -190,7 +190,7 @@ export class KvNode implements NodeService {
 
   async join(request: JoinRequest): Promise<Identity> {
     this.#assertBlank();
-    const fault = this.#setup.directory.admissionFault(request);
+    const fault = this.#setup.directory.admissionError(request);
     if (fault !== null) throw new ReplicaError("STALE_ADMISSION", fault);
     return this.#become(this.#setup.directory.join(request));
   }

@@ -149,15 +149,19 @@ export function showKey(key: Uint8Array): string {
  * @throws StorageError CORRUPT with the directory and the key; NEWER_VERSION
  */
 export function decodeRow<T>(
-  place: { readonly path: string; readonly key: Uint8Array },
+  location: { readonly path: string; readonly key: Uint8Array },
   value: Uint8Array,
   decode: (bytes: Uint8Array) => T,
 ): T {
   try {
     return decode(value);
   } catch (cause) {
-    if (cause instanceof NewerVersionError) throw newerVersion(place.path, cause);
+    if (cause instanceof NewerVersionError) throw newerVersion(location.path, cause);
     if (!(cause instanceof DecodeError)) throw cause;
-    throw corrupt(place.path, `row ${showKey(place.key)} does not decode: ${cause.message}`, cause);
+    throw corrupt(
+      location.path,
+      `row ${showKey(location.key)} does not decode: ${cause.message}`,
+      cause,
+    );
   }
 }

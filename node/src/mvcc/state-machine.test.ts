@@ -67,11 +67,13 @@ test("entries must follow the applied index without a gap, a repeat or an older 
 
 test("only commands of this life of this node are settled", () => {
   const { state } = open();
-  const { settled } = state.apply(
+  const { proposalResults } = state.apply(
     [commandEntry(1, put("a", "1"), ORIGIN), commandEntry(2, put("a", "2"), ORIGIN + 1)],
     ORIGIN,
   );
-  assert.deepEqual(settled, [{ sequence: 1, result: { type: "put", revision: 1, created: true } }]);
+  assert.deepEqual(proposalResults, [
+    { sequence: 1, result: { type: "put", revision: 1, created: true } },
+  ]);
 });
 
 test("commands of one call see each other's effects, also over a range", () => {
@@ -85,12 +87,12 @@ test("commands of one call see each other's effects, also over a range", () => {
     remove("a"),
     remove("a"),
   ];
-  const { settled, summary } = state.apply(
+  const { proposalResults, summary } = state.apply(
     commands.map((command, at) => commandEntry(at + 1, command)),
     ORIGIN,
   );
   assert.deepEqual(
-    settled.map(({ result }) => result),
+    proposalResults.map(({ result }) => result),
     [
       { type: "put", revision: 1, created: true },
       { type: "put", revision: 2, created: true },

@@ -30,7 +30,7 @@ import {
   type LogIndex,
   toLogIndex,
 } from "../raft/index.ts";
-import type { Applied, ComparedHashes, SettledCommand, StateSummary } from "../replica/index.ts";
+import type { Applied, ComparedHashes, ProposalResult, StateSummary } from "../replica/index.ts";
 import type { Engine } from "./engine.ts";
 import { corrupt, decodeRow, newerVersion } from "./errors.ts";
 import { isCompactionPending, removeCompacted } from "./history/compaction.ts";
@@ -59,7 +59,7 @@ import {
   SnapshotExport,
 } from "./snapshot/export.ts";
 import { PAYLOAD_BYTES_MAX } from "./snapshot/format.ts";
-import { drawHashSecret } from "./write/keyed-hash.ts";
+import { randomHashSecret } from "./write/keyed-hash.ts";
 import { type EffectsOptions, PendingEffects } from "./write/pending-effects.ts";
 import { IDEMPOTENCY_LIMITS } from "./write/pending-idempotency.ts";
 
@@ -69,7 +69,7 @@ export interface StateMachineOptions extends EffectsOptions {
   /** Bytes written between two background syncs. */
   readonly writeBackBytes: number;
   /** Records that are prefetched at once. Each takes at most about a kilobyte. */
-  readonly portionKeysMax: number;
+  readonly prefetchKeysMax: number;
   /**
    * Values that one step of `removeCompacted` deletes, and keys that one step of `readUsage` reads.
    * A step takes a few milliseconds.
@@ -83,12 +83,12 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   batchBytesMax: 4 * 1024 * 1024,
   writeBackBytes: 1024 * 1024,
   recordCacheBytes: 1024 * 1024,
-  hashSecret: drawHashSecret(),
+  hashSecret: randomHashSecret(),
   eventBlockBytes: 64 * 1024,
   packedHistoryBytes: 16 * 1024,
   packedChangesMax: 128,
   rangeRowsMax: 256,
-  portionKeysMax: 4096,
+  prefetchKeysMax: 4096,
   valuesPerStep: 1024,
   snapshotPayloadBytes: PAYLOAD_BYTES_MAX,
   idempotency: IDEMPOTENCY_LIMITS,
@@ -183,7 +183,7 @@ export class StateMachine {
   /**
    * Applies committed entries, which must directly follow the applied index. The result isn't
    * durable before `sync`; entries that a crash loses are applied again from the log.
-   * @param origin identifies this run of the process. Only its commands are in `results`.
+   * @param origin identifies this run of the process. Only its commands are in `proposalResults`.
    * @param compared stores the outcome of a hash comparison durably. It is called before the entry
    *   is written, because the comparison isn't repeated after that.
    * @throws StorageError CORRUPT if a row or an entry can't be decoded; NEWER_VERSION if an entry
@@ -194,13 +194,13 @@ export class StateMachine {
     origin: number,
     compared: (comparison: ComparedHashes) => void = () => undefined,
   ): Applied {
-    const settled: SettledCommand[] = [];
+    const proposalResults: ProposalResult[] = [];
     let divergence: Applied["divergence"] = null;
-    for (const portion of portionsOf(entries, this.#options.portionKeysMax)) {
+    for (const group of prefetchGroups(entries, this.#options.prefetchKeysMax)) {
       this.#effects.prefetch(
-        portion.flatMap(({ decoded }) => (decoded === null ? [] : keysRead(decoded.command))),
+        group.flatMap(({ decoded }) => (decoded === null ? [] : keysRead(decoded.command))),
       );
-      for (const { entry, decoded } of portion) {
+      for (const { entry, decoded } of group) {
         this.#assertNext(entry);
         this.#effects.term = entry.term;
         this.#effects.index = entry.index;
@@ -213,7 +213,7 @@ export class StateMachine {
           const { header } = decoded;
           this.#effects.timestampMs = header.timestampMs;
           const result = this.#applyCommand(decoded.command);
-          if (header.origin === origin) settled.push({ sequence: header.sequence, result });
+          if (header.origin === origin) proposalResults.push({ sequence: header.sequence, result });
         } else if (entry.type === "configuration") {
           this.#applyConfiguration(entry);
         }
@@ -222,7 +222,12 @@ export class StateMachine {
       this.#write();
       this.#effects.forget();
     }
-    return { summary: this.summary, settled, leases: this.#effects.takeLeaseChanges(), divergence };
+    return {
+      summary: this.summary,
+      proposalResults,
+      leases: this.#effects.takeLeaseChanges(),
+      divergence,
+    };
   }
 
   /** Everything applied so far is durable when it returns. */
@@ -308,7 +313,7 @@ export class StateMachine {
     );
   }
 
-  #applyCommand(command: Command): SettledCommand["result"] {
+  #applyCommand(command: Command): ProposalResult["result"] {
     // A range is read from the engine, so what is pending must be there first.
     if (readsRange(command) && this.#effects.operations > 0) this.#write();
     const settings = settingsAfter(this.#effects, command, this.#configuration.index);
@@ -374,8 +379,8 @@ function assertNoGap(
   { batches, appliedIndex }: StateStats,
   row: Uint8Array | undefined,
 ): void {
-  const place = { path: engine.path, key: BATCHES_KEY };
-  const found = row === undefined ? 0 : decodeRow(place, row, decodeBatches);
+  const location = { path: engine.path, key: BATCHES_KEY };
+  const found = row === undefined ? 0 : decodeRow(location, row, decodeBatches);
   if (found === batches) return;
   const lost = `${found} of the ${batches} batches up to entry ${appliedIndex} are there`;
   throw corrupt(engine.path, `a part of the state is missing: ${lost}`);
@@ -386,8 +391,9 @@ function assertLastEvent(engine: Engine, stats: StateStats): void {
   const rows = engine.iterate({ ...tagRange(TAG_EVENT), reverse: true, values: false });
   try {
     const [last] = rows.next(1);
-    const place = { path: engine.path, key: last?.key ?? STATS_KEY };
-    const revision = last === undefined ? 0 : decodeRow(place, last.key, decodeEventKey).revision;
+    const location = { path: engine.path, key: last?.key ?? STATS_KEY };
+    const revision =
+      last === undefined ? 0 : decodeRow(location, last.key, decodeEventKey).revision;
     if (revision === stats.revision) return;
     throw corrupt(
       engine.path,
@@ -409,21 +415,24 @@ interface DecodedEntry {
  * Decodes entries and groups them so that the records that one group reads fit in memory. Deletes
  * are short, so one read of the log can return a hundred thousand. A range delete ends its group.
  */
-export function* portionsOf(entries: Iterable<Entry>, keysMax: number): Iterable<DecodedEntry[]> {
-  let portion: DecodedEntry[] = [];
+export function* prefetchGroups(
+  entries: Iterable<Entry>,
+  keysMax: number,
+): Iterable<DecodedEntry[]> {
+  let group: DecodedEntry[] = [];
   let keys = 0;
   for (const entry of entries) {
     const decoded = decodeEntry(entry);
-    portion.push({ entry, decoded });
+    group.push({ entry, decoded });
     if (decoded === null) continue;
     // A command without keys takes memory, too.
     keys += readsRange(decoded.command) ? keysMax : Math.max(1, keysRead(decoded.command).length);
     if (keys < keysMax) continue;
-    yield portion;
-    portion = [];
+    yield group;
+    group = [];
     keys = 0;
   }
-  if (portion.length > 0) yield portion;
+  if (group.length > 0) yield group;
 }
 
 function decodeEntry(entry: Entry): Decoded | null {

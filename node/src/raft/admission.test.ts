@@ -71,7 +71,7 @@ test("a lie about the next term doesn't end a node that begins to lead it in the
   const lies = [append(term, [3, 1]), acknowledgement(2, term, 99)];
   raft.step([
     received({ type: "requestVoteResponse", ...vote }),
-    ...lies.map((message) => ({ type: "message", message, mayLie: true }) as const),
+    ...lies.map((message) => ({ type: "message", message, isUntrusted: true }) as const),
   ]);
   assert.deepEqual([raft.status().role, raft.status().term], ["leader", term]);
 });

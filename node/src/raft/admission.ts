@@ -24,7 +24,7 @@ function isPlausibleTerm(current: Term, term: Term): boolean {
   return term - current <= TERMS_AHEAD_MAX;
 }
 
-interface Standing extends Pick<RaftStatus, "term" | "lastIndex"> {
+interface Receiver extends Pick<RaftStatus, "term" | "lastIndex"> {
   readonly role: RaftStatus["role"] | NodeState["role"];
 }
 
@@ -34,7 +34,7 @@ interface Standing extends Pick<RaftStatus, "term" | "lastIndex"> {
  * secret could crash every node.
  */
 export function whyImpossible(
-  { role, term, lastIndex }: Standing,
+  { role, term, lastIndex }: Receiver,
   message: Message,
 ): string | null {
   if (!isPlausibleTerm(term, message.term)) {
@@ -55,12 +55,12 @@ export function whyImpossible(
  * Repeats the driver's `whyImpossible` check, because earlier inputs of this step may have made
  * this node the leader of the message's term.
  */
-export function isLie(
+export function isImpossible(
   node: NodeState,
-  { message, mayLie = false }: Extract<Input, { readonly type: "message" }>,
+  { message, isUntrusted = false }: Extract<Input, { readonly type: "message" }>,
 ): boolean {
   const { role, currentTerm: term, log } = node;
-  return mayLie && whyImpossible({ role, term, lastIndex: log.lastIndex }, message) !== null;
+  return isUntrusted && whyImpossible({ role, term, lastIndex: log.lastIndex }, message) !== null;
 }
 
 /** @returns whether the message is to be handled in the term that the node then has. */

@@ -68,7 +68,7 @@ export type Input =
       readonly type: "message";
       readonly message: Message;
       /** If set, an impossible message is ignored. Otherwise it fails an assertion. */
-      readonly mayLie?: boolean;
+      readonly isUntrusted?: boolean;
     }
   /**
    * With `term`, the proposal is appended in that term or rejected as `notLeader`. Once an entry of

@@ -3,7 +3,7 @@
  * that has its rule. It uses no I/O, no clock, and only the random generator that it is given, so
  * the same inputs produce the same effects.
  */
-import { admit, isLie } from "./admission.ts";
+import { admit, isImpossible } from "./admission.ts";
 import type { Effects, Input, Progress, RaftOptions, RaftRestore, RaftStatus } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
 import {
@@ -126,7 +126,7 @@ function take(node: NodeState, input: Input): void {
       tick(node);
       break;
     case "message":
-      if (!isLie(node, input) && admit(node, input.message)) handle(node, input.message);
+      if (!isImpossible(node, input) && admit(node, input.message)) handle(node, input.message);
       break;
     case "propose":
       propose(node, input);

@@ -3,7 +3,7 @@
  * forgotten only when the term changes: stepping down within a term keeps it (CCF #8094).
  */
 import { assertInvariant } from "./assertion.ts";
-import { settleTransfer } from "./election/transfer.ts";
+import { finishTransfer } from "./election/transfer.ts";
 import { dropOwnRemoval } from "./election/vote.ts";
 import { UncommittedBytes } from "./log/uncommitted-bytes.ts";
 import type { Leadership, NodeState } from "./node-state.ts";
@@ -102,7 +102,7 @@ export function becomeLeader(node: NodeState): void {
   node.role = "leader";
   node.leadership = leadership;
   setLeader(node, node.id);
-  settleTransfer(node, node.id);
+  finishTransfer(node, node.id);
   for (const id of node.configurations.membersRemovedAfter(node.commitIndex)) {
     if (id !== node.id) leadership.peers.set(id, newProgress(id, nextIndex, node.options));
   }
@@ -127,5 +127,5 @@ function setLeader(node: NodeState, leader: NodeId | null): void {
   if (node.leader === leader) return;
   node.leader = leader;
   dropForwardedReads(node);
-  if (leader !== null && leader !== node.id) settleTransfer(node, leader);
+  if (leader !== null && leader !== node.id) finishTransfer(node, leader);
 }

@@ -20,7 +20,12 @@ function createApplier() {
     applied: ({ summary }) => applied.push(summary.appliedIndex),
   });
   const complete = (index: number): void =>
-    pending.shift()?.({ summary: summaryAt(index), settled: [], leases: [], divergence: null });
+    pending.shift()?.({
+      summary: summaryAt(index),
+      proposalResults: [],
+      leases: [],
+      divergence: null,
+    });
   return { storage, applier, asked, applied, complete };
 }
 

@@ -67,7 +67,7 @@ export class Inbox {
       return false;
     }
     this.#bytes += bytes;
-    this.#inputs.push({ type: "message", message, mayLie: true });
+    this.#inputs.push({ type: "message", message, isUntrusted: true });
     return true;
   }
 

@@ -65,7 +65,7 @@ export interface StateSummary {
 }
 
 /** The result of a command that this process proposed. `sequence` is from the command's header. */
-export interface SettledCommand {
+export interface ProposalResult {
   readonly sequence: number;
   readonly result: CommandResult;
 }
@@ -116,7 +116,7 @@ export type LeaseChange =
 export interface Applied {
   readonly summary: StateSummary;
   /** Results of the commands that this process proposed, in log order. */
-  readonly settled: readonly SettledCommand[];
+  readonly proposalResults: readonly ProposalResult[];
   /** In log order. */
   readonly leases: readonly LeaseChange[];
   /** Set if a `verifyHash` entry found a different hash. That finding is already durable. */

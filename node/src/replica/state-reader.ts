@@ -3,7 +3,7 @@
  * reads through its asynchronous `ReplicaPort` instead, whose local adapter calls this reader.
  */
 import type {
-  EventPlace,
+  EventPosition,
   IdempotencyRecord,
   KvRecord,
   Revision,
@@ -104,7 +104,7 @@ export interface StateReader {
 export type EventsResult =
   | {
       readonly type: "events";
-      readonly events: readonly (EventPlace & StoredEvent)[];
+      readonly events: readonly (EventPosition & StoredEvent)[];
       /** Everything up to this revision is in `events`. */
       readonly upTo: Revision;
     }

@@ -159,7 +159,7 @@ function describeCommand(
       return { action, about: { lease: `${command.lease}` } };
     case "compact":
       return { action, about: { before: command.revision } };
-    case "once":
+    case "idempotent":
       return describeCommand(command.command, result);
     default:
       return null;

@@ -104,7 +104,7 @@ describe("limits of the store", () => {
     const applied = apply(test, history.length);
     assert.equal(applied?.summary.hash, hashAfter(history, history.length));
     assert.deepEqual(
-      applied?.settled.map(({ sequence }) => sequence),
+      applied?.proposalResults.map(({ sequence }) => sequence),
       history.slice(1).map(({ index }) => index),
     );
   });

@@ -150,7 +150,7 @@ export class LogAndState {
     if (index > this.log.lastIndex) {
       throw new Error(`apply up to ${index}, the log ends at ${this.log.lastIndex}`);
     }
-    const settled: Applied["settled"][number][] = [];
+    const proposalResults: Applied["proposalResults"][number][] = [];
     const leases: LeaseChange[] = [];
     let divergence: Applied["divergence"] = null;
     for (;;) {
@@ -160,11 +160,11 @@ export class LogAndState {
       const applied = this.#state.apply(entries, this.#setup.origin, (comparison) => {
         this.#corruption.compared(comparison);
       });
-      settled.push(...applied.settled);
+      proposalResults.push(...applied.proposalResults);
       leases.push(...applied.leases);
       divergence ??= applied.divergence;
     }
-    return { summary: this.#state.summary, settled, leases, divergence };
+    return { summary: this.#state.summary, proposalResults, leases, divergence };
   }
 
   /** See `StateMachine.hashAt`. */
@@ -215,7 +215,7 @@ export class LogAndState {
         done();
       });
     };
-    this.snapshots.makeRoom(() => this.abortInstall(begin));
+    this.snapshots.evictReplaced(() => this.abortInstall(begin));
   }
 
   /** @returns false when the snapshot can't be installed, or nothing was begun */
@@ -269,12 +269,12 @@ export class LogAndState {
   }
 
   /** There is background work. */
-  get hasChores(): boolean {
+  get hasBackgroundWork(): boolean {
     return this.#state.isCompactionPending || this.#state.usage?.isReading === true;
   }
 
   /** Runs one step of the background work. */
-  doChores(): void {
+  runBackgroundStep(): void {
     this.removeCompacted();
     this.#state.readUsage();
   }

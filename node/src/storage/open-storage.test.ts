@@ -116,7 +116,7 @@ describe("storage", () => {
       await appendTo(first.storage, [putEntry(2), putEntry(3, { origin: 5 })]);
       const applied = await applyTo(first.storage, 3);
       assert.equal(applied.summary.appliedIndex, 3);
-      assert.deepEqual(applied.settled, [
+      assert.deepEqual(applied.proposalResults, [
         { sequence: 2, result: { type: "put", revision: 2, created: true } },
       ]);
       const [found, none] = first.storage.reader.getMany([bytesOf("key 2"), bytesOf("no key")]);
@@ -146,8 +146,8 @@ describe("storage", () => {
           storage.append({ hardState: null, entries: [putEntry(index)] }, () => {
             order.push(`a${index}`);
           });
-          storage.apply(toLogIndex(index), ({ settled }) => {
-            order.push(...settled.map(({ sequence }) => `s${sequence}`));
+          storage.apply(toLogIndex(index), ({ proposalResults }) => {
+            order.push(...proposalResults.map(({ sequence }) => `s${sequence}`));
             if (index === 101) done();
           });
         }

@@ -69,7 +69,7 @@ export function checkAgreement({ member, current, log, state }: CheckedFiles): v
 /** What the core starts from. */
 export function toRestore({ record, log, state }: FoundOnDisk): RaftRestore {
   const { appliedIndex } = state.summary;
-  const isTold = state.configurationIndex > 0;
+  const hasConfiguration = state.configurationIndex > 0;
   return {
     id: record.identity.nodeId,
     hardState: log.hardState,
@@ -78,7 +78,7 @@ export function toRestore({ record, log, state }: FoundOnDisk): RaftRestore {
     termRuns: log.termRuns(),
     lastIndex: toLogIndex(log.lastIndex),
     appliedIndex,
-    configuration: isTold ? state.configuration : record.provisional,
+    configuration: hasConfiguration ? state.configuration : record.provisional,
     configurationIndex: state.configurationIndex,
     configurationEntries: log.configurationsAfter(appliedIndex),
   };

@@ -79,7 +79,7 @@ test("a range delete of many small keys is applied", async () => {
 
 test("so are rejections, which name no key", async () => {
   const rejections = Array.from({ length: 60_000 }, (_, n) => ({
-    type: "once" as const,
+    type: "idempotent" as const,
     mark: { id: bytesOf(`${n}`.padStart(16)), fingerprint: new Uint8Array(16) },
     command: { type: "reject" as const, code: "LEASE_NOT_FOUND" as const },
   }));

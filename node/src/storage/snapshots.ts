@@ -138,7 +138,7 @@ export class OpenSnapshots {
   }
 
   /** Aborts what reads from the replaced state and removes it. */
-  makeRoom(done: () => void): void {
+  evictReplaced(done: () => void): void {
     const replaced = this.#replaced;
     if (replaced?.isReleased === false) throw new Error(`${replaced.name} is still read from`);
     for (const [id, { engine }] of [...this.#exports]) {

@@ -6,9 +6,9 @@ import {
   type StoredEvent,
   writeEvent,
 } from "../../src/kv/codec/event.ts";
-import { EVENT_KEY_BYTES, type EventPlace, writeEventKey } from "../../src/kv/key-space.ts";
+import { EVENT_KEY_BYTES, type EventPosition, writeEventKey } from "../../src/kv/key-space.ts";
 
-export function encodeEventBlock(events: readonly (EventPlace & StoredEvent)[]): Uint8Array {
+export function encodeEventBlock(events: readonly (EventPosition & StoredEvent)[]): Uint8Array {
   const block = new ByteWriter().u8(EVENT_BLOCK_FORMAT);
   for (const event of events) {
     const bytes = new Uint8Array(EVENT_KEY_BYTES + eventBytes(event.key));

@@ -1,5 +1,5 @@
 /** Commands drawn from a seed, over few keys that are chosen to collide and to be hard to order. */
-import { isOnceCommand } from "../../src/kv/codec/command.ts";
+import { isRetryableCommand } from "../../src/kv/codec/command.ts";
 import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/codec/record.ts";
 import type {
   Command,
@@ -224,9 +224,9 @@ function drawReencryption(draw: Draw, revision: number): Command {
 /** A command that changes keys, when its condition is met. Some are repeated. */
 export function drawChange(draw: Draw, revision: number): Command {
   const command = drawChangeOf(draw(CHANGES), draw, revision);
-  if (draw(4) > 0 || !isOnceCommand(command)) return command;
+  if (draw(4) > 0 || !isRetryableCommand(command)) return command;
   const id = new Uint8Array(16).fill(draw(24));
-  return { type: "once", mark: { id, fingerprint: new Uint8Array(16).fill(1) }, command };
+  return { type: "idempotent", mark: { id, fingerprint: new Uint8Array(16).fill(1) }, command };
 }
 
 function drawChangeOf(kind: number, draw: Draw, revision: number): Command {

@@ -34,7 +34,7 @@ export function sealChange(draw: Draw, command: Command, id: string | null): Com
     }
     case "transaction":
       return { ...command, ...rewrite(command, { comparison: (one) => one, put: seal }) };
-    case "once": {
+    case "idempotent": {
       const inner = sealChange(() => 1, command.command, id);
       return { ...command, command: inner as typeof command.command };
     }

@@ -169,8 +169,12 @@ class ModelRun {
       if (header.origin === ORIGIN) results.push({ sequence: header.sequence, result });
       this.stats.commands += 1;
     }
-    const { settled, summary, divergence } = this.#leader.state.apply(entries, ORIGIN);
-    this.#compare({ settled, divergence }, { settled: results, divergence: null }, "results");
+    const { proposalResults, summary, divergence } = this.#leader.state.apply(entries, ORIGIN);
+    this.#compare(
+      { proposalResults, divergence },
+      { proposalResults: results, divergence: null },
+      "results",
+    );
     const { appliedIndex, revision, compactRevision, keys } = summary;
     this.#compare(
       { appliedIndex, revision, compactRevision, keys },

@@ -8,14 +8,14 @@ import type {
   CommandFailure,
   CommandResult,
   Condition,
-  EventPlace,
+  EventPosition,
   KvRecord,
   Revision,
   StoredEvent,
 } from "../../src/kv/index.ts";
-import { isTriedAgain, toRevision } from "../../src/kv/index.ts";
+import { isRetriedByProposer, toRevision } from "../../src/kv/index.ts";
 import {
-  FORGOTTEN_AT_ONCE,
+  EXPIRED_PER_WRITE_MAX,
   IDEMPOTENCY_LIMITS,
   type IdempotencyLimits,
 } from "../../src/mvcc/write/pending-idempotency.ts";
@@ -81,7 +81,7 @@ export class ReferenceState {
   /** Each with the entry that has granted it. */
   readonly leases: Map<bigint, number> = new Map();
   /** All changes, oldest first. */
-  readonly events: (EventPlace & StoredEvent)[] = [];
+  readonly events: (EventPosition & StoredEvent)[] = [];
   /** Of the latest configuration. */
   configurationIndex = 0;
   /** Id of the encryption key. */
@@ -113,7 +113,7 @@ export class ReferenceState {
     timestampMs: number = 0,
   ): CommandResult {
     switch (command.type) {
-      case "once":
+      case "idempotent":
         return this.#once(command, entry, timestampMs);
       case "reject":
         return this.#failed(command.code);
@@ -187,7 +187,7 @@ export class ReferenceState {
   }
 
   #once(
-    command: Extract<Command, { readonly type: "once" }>,
+    command: Extract<Command, { readonly type: "idempotent" }>,
     entry: Pick<Entry, "index" | "term">,
     timestampMs: number,
   ): CommandResult {
@@ -198,11 +198,11 @@ export class ReferenceState {
       return { type: "repeated", revision: this.revision, record };
     }
     const result = this.apply(command.command, entry, timestampMs);
-    if (result.type === "failed" && isTriedAgain(result.code)) return result;
+    if (result.type === "failed" && isRetriedByProposer(result.code)) return result;
     this.#clockMs = Math.max(this.#clockMs, timestampMs);
     const { recordsMax, recordMsMax } = this.#limits;
     const old = this.#records.filter(({ atMs }) => this.#clockMs - atMs > recordMsMax).length;
-    const kept = this.#records.slice(Math.min(old, FORGOTTEN_AT_ONCE));
+    const kept = this.#records.slice(Math.min(old, EXPIRED_PER_WRITE_MAX));
     this.#records = [...kept, { id, atMs: this.#clockMs }].slice(-recordsMax);
     this.#noted += 1;
     return result;

@@ -140,8 +140,8 @@ export function readerOf(
   defer: () => Promise<void> = () => Promise.resolve(),
 ): EngineReader {
   return new EngineReader(engine, {
-    rowsPerTurn: 3,
-    bytesPerTurn: 64,
+    rowsPerSlice: 3,
+    bytesPerSlice: 64,
     historyRows: 8,
     recentEventBytes: 1024,
     defer,

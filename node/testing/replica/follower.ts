@@ -255,7 +255,7 @@ export class Follower {
       apply: (index, done) => {
         const summary = summaryAt(Math.max(index, this.#stateIndex));
         const responses = this.hasSlowApplies ? this.#applies : this.#deferred;
-        responses.push(() => done({ summary, settled: [], leases: [], divergence: null }));
+        responses.push(() => done({ summary, proposalResults: [], leases: [], divergence: null }));
       },
       readEntries: () => assert.fail("unexpected read"),
       retainHistory: () => undefined,

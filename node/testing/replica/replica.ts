@@ -44,7 +44,7 @@ export function summaryAt(appliedIndex: number): StateSummary {
 export function appliedUpTo(index: number): Applied {
   return {
     summary: summaryAt(index),
-    settled: [],
+    proposalResults: [],
     leases: [],
     divergence: null,
   };

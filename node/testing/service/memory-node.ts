@@ -86,9 +86,9 @@ export class MemoryReplica implements ReplicaService {
     if (this.rejection !== null) throw this.rejection;
     this.proposals += 1;
     const header = { origin: ORIGIN, sequence: this.proposals, timestampMs: Date.now() };
-    const [settled] = this.#append("command", encodeCommand(header, command)).settled;
-    if (settled === undefined) throw new Error("the state machine settled nothing");
-    return settled.result;
+    const [applied] = this.#append("command", encodeCommand(header, command)).proposalResults;
+    if (applied === undefined) throw new Error("the state machine returned no result");
+    return applied.result;
   }
 
   async readBarrier(_deadlineMs: number): Promise<LogIndex> {

@@ -147,7 +147,7 @@ export class CommittedLog {
   }
 
   /** A node told its own client the result of a command. */
-  settled(origin: number, sequence: number, result: CommandResult): void {
+  checkResult(origin: number, sequence: number, result: CommandResult): void {
     const proposal = `${origin}/${sequence}`;
     const index = this.#proposals.get(proposal);
     promise(index !== undefined, "answer only what is committed", () => proposal);

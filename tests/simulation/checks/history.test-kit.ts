@@ -251,7 +251,7 @@ function isEffective(result: CommandResult): boolean {
 }
 
 function valuesOf(command: Command | undefined): string[] {
-  if (command?.type === "once") return valuesOf(command.command);
+  if (command?.type === "idempotent") return valuesOf(command.command);
   if (command?.type === "put") return [keyText(command.value)];
   if (command?.type === "transaction") return allPuts(command).map(({ value }) => keyText(value));
   if (command?.type !== "batch") return [];

@@ -83,10 +83,10 @@ export class NodeWatch {
     this.#mirror.installed(metadata.index, metadata.term);
   }
 
-  applied({ summary, settled }: Applied): void {
+  applied({ summary, proposalResults }: Applied): void {
     this.#summarised(summary);
-    for (const { sequence, result } of settled) {
-      this.#facts.log.settled(this.#origin, sequence, result);
+    for (const { sequence, result } of proposalResults) {
+      this.#facts.log.checkResult(this.#origin, sequence, result);
     }
   }
 

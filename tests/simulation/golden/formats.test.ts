@@ -115,10 +115,10 @@ const commands: readonly Command[] = [
   { type: "grantLease", lease: 1n, ttlMs: 1000, owner: "o", leasesMax: 2 },
   { type: "expireLease", lease: 1n, term: 2 ** 40, grantedAt: 18 },
   { type: "expireLease", lease: 1n, term: 1, grantedAt: 2 ** 40 },
-  { type: "once", mark, command: put("d", 1) },
-  { type: "once", mark, command: put("d", 1) },
+  { type: "idempotent", mark, command: put("d", 1) },
+  { type: "idempotent", mark, command: put("d", 1) },
   {
-    type: "once",
+    type: "idempotent",
     mark: { ...mark, id: mark.fingerprint },
     command: { type: "reject", code: "LEASE_NOT_FOUND" },
   },
@@ -137,7 +137,7 @@ const commands: readonly Command[] = [
     ],
   },
   {
-    type: "once",
+    type: "idempotent",
     mark: { ...mark, id: Buffer.from("id of one more..") },
     command: { type: "readOnlyTransaction", revision: toRevision(3), succeeded: true },
   },

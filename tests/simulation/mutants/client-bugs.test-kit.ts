@@ -85,8 +85,8 @@ export const clientBugs: readonly Mutant[] = [
     edits: [
       {
         file: "mvcc/state-machine.ts",
-        find: "        if (header.origin === origin) settled",
-        replace: "        if (header.origin === origin || origin > 0) settled",
+        find: "        if (header.origin === origin) proposalResults",
+        replace: "        if (header.origin === origin || origin > 0) proposalResults",
       },
     ],
     caughtBy: {

@@ -67,7 +67,7 @@ export class Disk {
       disk: this.#disk,
       origin,
       options: this.#options,
-      readerOptions: () => ({ rowsPerTurn: random.pick([1, 4, 256]) }),
+      readerOptions: () => ({ rowsPerSlice: random.pick([1, 4, 256]) }),
       time: {
         nowUs: () => queue.nowUs,
         monotonicMs: () => life.runtime.monotonicMs(),

@@ -6,9 +6,9 @@ import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import {
   type Command,
   type Condition,
-  isOnceCommand,
-  type OnceCommand,
+  isRetryableCommand,
   type PutOperation,
+  type RetryableCommand,
   type Revision,
 } from "../../../node/src/kv/index.ts";
 import type { ScanRequest } from "../../../node/src/replica/index.ts";
@@ -32,7 +32,7 @@ type Watch = (
 ) => void;
 
 interface RepeatedWrite {
-  readonly command: Extract<Command, { type: "once" }>;
+  readonly command: Extract<Command, { type: "idempotent" }>;
   readonly asked: Asked;
   readonly done: () => void;
 }
@@ -49,11 +49,15 @@ export class RepeatedWrites {
     this.#watch = watch;
   }
 
-  send(command: OnceCommand, done: () => void): void {
+  send(command: RetryableCommand, done: () => void): void {
     // No two commands have the same mark.
     this.#marks += 1;
     const id = encoder.encode(`m${this.#marks}`.padEnd(16));
-    const once = { type: "once", mark: { id, fingerprint: new Uint8Array(16) }, command } as const;
+    const once = {
+      type: "idempotent",
+      mark: { id, fingerprint: new Uint8Array(16) },
+      command,
+    } as const;
     this.#try({ command: once, asked: this.#setup.history.ask(), done }, TRIES_MAX);
   }
 
@@ -197,7 +201,7 @@ export class Workload {
       return;
     }
     const command = this.#command();
-    if (isOnceCommand(command) && this.#setup.random.chance(0.25)) {
+    if (isRetryableCommand(command) && this.#setup.random.chance(0.25)) {
       this.#repeated.send(command, next);
     } else this.#propose(life, command, next);
   }

@@ -44,8 +44,8 @@ export function applyCommand(view: StateView, sink: EffectSink, command: Command
     case "revokeLease":
     case "expireLease":
       return applyLeaseEnd(view, sink, command);
-    case "once":
-      return applyOnce(view, sink, command);
+    case "idempotent":
+      return applyIdempotent(view, sink, command);
     case "reject":
       return failed(view, command.code);
     case "compact":
@@ -61,22 +61,22 @@ export function applyCommand(view: StateView, sink: EffectSink, command: Command
   }
 }
 
-function applyOnce(
+function applyIdempotent(
   view: StateView,
   sink: EffectSink,
-  { mark, command }: Extract<Command, { readonly type: "once" }>,
+  { mark, command }: Extract<Command, { readonly type: "idempotent" }>,
 ): CommandResult {
   const record = view.recordOf(mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
   const result = applyCommand(view, sink, command);
   // A rejection is stored too: the client knows that nothing happened, so a late duplicate must not
   // take effect. The exception is a failure that the proposer retries.
-  if (result.type !== "failed" || !isTriedAgain(result.code)) sink.remember(mark, result);
+  if (result.type !== "failed" || !isRetriedByProposer(result.code)) sink.remember(mark, result);
   return result;
 }
 
 /** Whether the proposer retries the request with a new command after this failure. */
-export function isTriedAgain(code: CommandFailure): boolean {
+export function isRetriedByProposer(code: CommandFailure): boolean {
   return code === "CONFLICT" || code === "SEALING_KEY_REPLACED";
 }
 
@@ -109,7 +109,7 @@ function spansOf(transaction: Transaction): readonly KeySpan[] {
   ];
 }
 
-const noKeys: readonly Uint8Array[] = [];
+const NO_KEYS: readonly Uint8Array[] = [];
 
 /** The single keys that a command reads, which the caller can prefetch. */
 export function keysRead(command: Command): readonly Uint8Array[] {
@@ -121,7 +121,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
       return command.operations.map((operation) => operation.key);
     case "transaction":
       return spansOf(command).flatMap(({ start, end }) => (end === null ? [start] : []));
-    case "once":
+    case "idempotent":
       return keysRead(command.command);
     case "reencrypt":
       return command.values.map(({ key }) => key);
@@ -136,14 +136,14 @@ export function keysRead(command: Command): readonly Uint8Array[] {
     case "reject":
     case "readOnlyTransaction":
     case "checkpointLeases":
-      return noKeys;
+      return NO_KEYS;
   }
 }
 
 /** Whether the command reads rows that can't be prefetched: ranges or detached values. */
 export function readsRange(command: Command): boolean {
   return (
-    (command.type === "once" && readsRange(command.command)) ||
+    (command.type === "idempotent" && readsRange(command.command)) ||
     command.type === "deleteRange" ||
     command.type === "revokeLease" ||
     command.type === "expireLease" ||

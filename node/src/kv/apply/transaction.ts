@@ -1,6 +1,6 @@
 /**
- * Applies a transaction, with the semantics of etcd (server/etcdserver/txn). All comparisons see the state
- * before the transaction. Each operation sees the effects of those before it.
+ * Applies a transaction, with the semantics of etcd (server/etcdserver/txn). All comparisons see
+ * the state before the transaction. Each operation sees the effects of those before it.
  *
  * The evaluation is a generator that yields its reads, because it has two drivers. The state
  * machine runs it in log order to decide what changes. The node that received the request runs it

@@ -24,8 +24,8 @@ import {
   type CommandHeader,
   type Condition,
   type DeleteOperation,
-  type OnceCommand,
   type PutOperation,
+  type RetryableCommand,
   type Revision,
   toRevision,
 } from "../types.ts";
@@ -87,7 +87,7 @@ export const COMMAND_NUMBERS = {
   grantLease: 9,
   revokeLease: 10,
   expireLease: 11,
-  once: 12,
+  idempotent: 12,
   reject: 13,
   beginReencryption: 14,
   reencrypt: 15,
@@ -96,7 +96,7 @@ export const COMMAND_NUMBERS = {
   checkpointLeases: 18,
 } as const;
 
-const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
+const RETRYABLE_TYPES: ReadonlySet<Command["type"]> = new Set<RetryableCommand["type"]>([
   "put",
   "delete",
   "deleteRange",
@@ -108,8 +108,8 @@ const ONCE_TYPES: ReadonlySet<Command["type"]> = new Set<OnceCommand["type"]>([
 ]);
 
 /** Whether the command can have an idempotency mark. */
-export function isOnceCommand(command: Command): command is OnceCommand {
-  return ONCE_TYPES.has(command.type);
+export function isRetryableCommand(command: Command): command is RetryableCommand {
+  return RETRYABLE_TYPES.has(command.type);
 }
 
 export function numberOf(command: Command | PutOperation | DeleteOperation): number {
@@ -130,7 +130,7 @@ const FEATURE_VERSIONS = {
   grantLease: 1,
   revokeLease: 1,
   expireLease: 1,
-  once: 1,
+  idempotent: 1,
   reject: 1,
   beginReencryption: 1,
   reencrypt: 1,
@@ -141,8 +141,8 @@ const FEATURE_VERSIONS = {
 
 /** A command may be proposed once the cluster's feature version is at least this. */
 export function neededFeatureVersion(command: Command): number {
-  return command.type === "once"
-    ? Math.max(FEATURE_VERSIONS.once, neededFeatureVersion(command.command))
+  return command.type === "idempotent"
+    ? Math.max(FEATURE_VERSIONS.idempotent, neededFeatureVersion(command.command))
     : FEATURE_VERSIONS[command.type];
 }
 
@@ -261,7 +261,7 @@ function bodyBytes(command: Command): number {
       return 8;
     case "expireLease":
       return 24;
-    case "once":
+    case "idempotent":
       return MARK_BYTES + 1 + bodyBytes(command.command);
     case "reject":
       return 1;
@@ -317,7 +317,7 @@ function writeBody(writer: ByteWriter, command: Command): void {
     case "expireLease":
       writeLeaseCommand(writer, command);
       return;
-    case "once":
+    case "idempotent":
       writeMark(writer, command.mark);
       writer.u8(numberOf(command.command));
       writeBody(writer, command.command);
@@ -397,8 +397,8 @@ function readBody(reader: ByteReader, number: number): Command {
       return { type: "revokeLease", lease: reader.big64() };
     case COMMAND_NUMBERS.expireLease:
       return readExpiry(reader);
-    case COMMAND_NUMBERS.once:
-      return { type: "once", mark: readMark(reader), command: readOnceCommand(reader) };
+    case COMMAND_NUMBERS.idempotent:
+      return { type: "idempotent", mark: readMark(reader), command: readRetryableCommand(reader) };
     case COMMAND_NUMBERS.reject:
       return { type: "reject", code: failureOf(reader.u8()) };
     case COMMAND_NUMBERS.changeSettings: {
@@ -414,11 +414,11 @@ function readBody(reader: ByteReader, number: number): Command {
   }
 }
 
-function readOnceCommand(reader: ByteReader): OnceCommand {
+function readRetryableCommand(reader: ByteReader): RetryableCommand {
   const number = reader.u8();
   // Checked first: commands inside of each other, thousands deep, would use up the stack.
-  const command = number === COMMAND_NUMBERS.once ? null : readBody(reader, number);
-  if (command !== null && isOnceCommand(command)) return command;
+  const command = number === COMMAND_NUMBERS.idempotent ? null : readBody(reader, number);
+  if (command !== null && isRetryableCommand(command)) return command;
   throw new DecodeError(`command ${number} can't have an idempotency mark`);
 }
 

@@ -10,7 +10,7 @@
  * block. Block boundaries aren't replicated.
  */
 import { ByteReader, DecodeError } from "../../codec/index.ts";
-import { decodeEventKey, EVENT_KEY_BYTES, type EventPlace } from "../key-space.ts";
+import { decodeEventKey, EVENT_KEY_BYTES, type EventPosition } from "../key-space.ts";
 import type { Revision } from "../types.ts";
 import { toRevision } from "../types.ts";
 import { readU64, type Scratch, writeU64 } from "./record.ts";
@@ -59,15 +59,15 @@ export function decodeEvent(bytes: Uint8Array): StoredEvent {
 }
 
 /** The events of a block, in order; keys are views on it. @throws DecodeError */
-export function decodeEventBlock(bytes: Uint8Array): readonly (EventPlace & StoredEvent)[] {
+export function decodeEventBlock(bytes: Uint8Array): readonly (EventPosition & StoredEvent)[] {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
   if (format !== EVENT_BLOCK_FORMAT) throw new DecodeError(`event block of format ${format}`);
   const events = [];
   while (reader.remaining > 0) {
     const event = reader.bytes();
-    const place = decodeEventKey(event.subarray(0, EVENT_KEY_BYTES));
-    events.push({ ...place, ...decodeEvent(event.subarray(EVENT_KEY_BYTES)) });
+    const position = decodeEventKey(event.subarray(0, EVENT_KEY_BYTES));
+    events.push({ ...position, ...decodeEvent(event.subarray(EVENT_KEY_BYTES)) });
   }
   return events;
 }

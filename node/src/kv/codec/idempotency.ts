@@ -62,10 +62,10 @@ export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord
  */
 export function decodeRecordInBlock(
   bytes: Uint8Array,
-  place: number,
+  position: number,
 ): IdempotencyRecord | undefined {
   const reader = openBlock(bytes);
-  const before = place * RECORD_BYTES;
+  const before = position * RECORD_BYTES;
   if (reader.remaining <= before) return undefined;
   reader.raw(before);
   return readRecord(reader);

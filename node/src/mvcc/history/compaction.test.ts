@@ -20,7 +20,7 @@ import {
   decodeEventBlock,
   decodeEventKey,
   decodeHistoryKey,
-  type HistoryPlace,
+  type HistoryPosition,
   TAG_EVENT,
   TAG_HISTORY,
   TAG_LEASE,
@@ -73,7 +73,7 @@ function applyIn(state: StateMachine, portion: number, entries: readonly Entry[]
   }
 }
 
-function historyKeys(engine: MemoryEngine): readonly HistoryPlace[] {
+function historyKeys(engine: MemoryEngine): readonly HistoryPosition[] {
   return rowsIn(engine, tagRange(TAG_HISTORY)).map(({ key }) => decodeHistoryKey(key));
 }
 
@@ -220,7 +220,7 @@ test("a segment ends by its bytes, goes on after a restart, and holds revisions 
     ORIGIN,
   );
   const { revision } = reopened.summary;
-  const newest = historyKeys(engine).filter((place) => place.revision === revision);
+  const newest = historyKeys(engine).filter((location) => location.revision === revision);
   assert.equal(newest.length, 7, "a tombstone of each key");
   assert.equal(new Set(newest.map(({ segment }) => segment)).size, 1);
   overwrite(reopened, "a");

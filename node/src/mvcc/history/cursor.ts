@@ -75,10 +75,10 @@ export class HistoryCursor implements RowSource {
   }
 
   #visible(row: EngineRow): StoredRow | undefined {
-    const place = { path: this.#path, key: row.key };
-    const { key, revision } = decodeRow(place, row.key, decodeHistoryKey);
+    const location = { path: this.#path, key: row.key };
+    const { key, revision } = decodeRow(location, row.key, decodeHistoryKey);
     if (this.#isDone(key)) return undefined;
-    const record = decodeRow(place, row.value, decodeVersion);
+    const record = decodeRow(location, row.value, decodeVersion);
     const begin = record?.createRevision ?? revision;
     if (begin > this.#revision) return undefined;
     this.#doneKey = key;
@@ -102,11 +102,11 @@ export class HistoryCursor implements RowSource {
 
   /** Seeks over the versions of the last row's key that no longer matter. */
   #skipFrom(last: EngineRow): void {
-    const place = decodeRow({ path: this.#path, key: last.key }, last.key, decodeHistoryKey);
-    if (this.#isDone(place.key)) this.#rows.seek(historyEnd(place));
-    else if (place.revision > this.#revision) {
-      const revision = this.#past.firstAfter(place) ?? place.revision;
-      if (revision < place.revision) this.#rows.seek(historyKey({ ...place, revision }));
+    const location = decodeRow({ path: this.#path, key: last.key }, last.key, decodeHistoryKey);
+    if (this.#isDone(location.key)) this.#rows.seek(historyEnd(location));
+    else if (location.revision > this.#revision) {
+      const revision = this.#past.firstAfter(location) ?? location.revision;
+      if (revision < location.revision) this.#rows.seek(historyKey({ ...location, revision }));
     }
   }
 }

@@ -74,7 +74,7 @@ test("a page of the past lets other work run after as many steps as others do", 
   const page = await reader.scan({ ...EVERYTHING, revision: toRevision(keys.length + 1) });
   assert.ok(page.type === "page" && page.rows.length === keys.length);
   assert.ok(
-    longest > 0 && longest <= 2 * READER_DEFAULTS.rowsPerTurn,
+    longest > 0 && longest <= 2 * READER_DEFAULTS.rowsPerSlice,
     `${longest} steps in a turn`,
   );
 });

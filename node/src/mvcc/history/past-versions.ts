@@ -6,15 +6,15 @@
  */
 import {
   decodeHistoryKey,
+  decodePackedHistoryKey,
   decodeVersion,
-  type EventPlace,
+  type EventPosition,
   findPackedRecord,
-  type HistoryPlace,
+  type HistoryPosition,
   historyEnd,
   historyKey,
   type KeyRange,
   packedHistoryKey,
-  packedHistoryPlace,
   type Revision,
   type StoredEvent,
   type StoredRecord,
@@ -41,7 +41,7 @@ export const PAST_RANGE: KeyRange = {
 };
 
 /** A put or a delete of a key. */
-export type Change = StoredEvent & Pick<EventPlace, "revision">;
+export type Change = StoredEvent & Pick<EventPosition, "revision">;
 
 export class PastVersions {
   readonly #engine: Engine;
@@ -103,7 +103,7 @@ export class PastVersions {
   }
 
   /** The oldest version in the segment that is newer than the revision and has a row of its own. */
-  firstAfter({ segment, key }: Pick<HistoryPlace, "segment" | "key">): Revision | null {
+  firstAfter({ segment, key }: Pick<HistoryPosition, "segment" | "key">): Revision | null {
     return this.#rowAfter(segment, key)?.revision ?? null;
   }
 
@@ -152,10 +152,10 @@ export class PastVersions {
     this.#reversed.seek(historyKey({ segment, key, revision: toRevision(this.#revision + 1) }));
     const [row] = this.#reversed.next(1);
     if (row === undefined) return undefined;
-    const place = { path: this.#path, key: row.key };
-    const found = decodeRow(place, row.key, decodeHistoryKey);
+    const location = { path: this.#path, key: row.key };
+    const found = decodeRow(location, row.key, decodeHistoryKey);
     if (found.segment !== segment || Buffer.compare(found.key, key) !== 0) return undefined;
-    return { revision: found.revision, record: decodeRow(place, row.value, decodeVersion) };
+    return { revision: found.revision, record: decodeRow(location, row.value, decodeVersion) };
   }
 
   #before(key: Uint8Array, version: StoredRecord): StoredRecord {
@@ -172,12 +172,13 @@ export class PastVersions {
     for (;;) {
       const [row] = this.#rows.next(1);
       if (row === undefined) return undefined;
-      const place = { path: this.#path, key: row.key };
-      const found = decodeRow(place, row.value, (bytes) =>
+      const location = { path: this.#path, key: row.key };
+      const found = decodeRow(location, row.value, (bytes) =>
         findPackedRecord(bytes, supersededBy, key),
       );
       if (found !== undefined) return found;
-      if (decodeRow(place, row.key, packedHistoryPlace).revision > supersededBy) return undefined;
+      if (decodeRow(location, row.key, decodePackedHistoryKey).revision > supersededBy)
+        return undefined;
     }
   }
 

@@ -49,8 +49,8 @@ export class HistorySizes {
   /** @throws StorageError CORRUPT */
   static load(engine: Engine): HistorySizes {
     const [row] = engine.getMany([HISTORY_SIZES_KEY]);
-    const place = { path: engine.path, key: HISTORY_SIZES_KEY };
-    return new HistorySizes(row === undefined ? [] : decodeRow(place, row, decodeSizes));
+    const location = { path: engine.path, key: HISTORY_SIZES_KEY };
+    return new HistorySizes(row === undefined ? [] : decodeRow(location, row, decodeSizes));
   }
 
   get bytes(): number {

@@ -40,10 +40,13 @@ interface Page {
 export async function readPage(
   request: ScanRequest,
   rows: RowSource,
-  { rowsPerTurn, endTurn }: { readonly rowsPerTurn: number; readonly endTurn: () => Promise<void> },
+  {
+    rowsPerSlice,
+    endSlice,
+  }: { readonly rowsPerSlice: number; readonly endSlice: () => Promise<void> },
 ): Promise<Page> {
   const page = new PageBuilder(request);
-  let budget = rowsPerTurn;
+  let budget = rowsPerSlice;
   while (!page.isComplete) {
     const step = rows.next();
     if (step === null) break;
@@ -56,8 +59,8 @@ export async function readPage(
       if (rows.skipTo(next)) budget -= ROWS_PER_SKIP;
     } else if (step !== undefined) page.add(step);
     if (budget > 0) continue;
-    await endTurn();
-    budget = rowsPerTurn;
+    await endSlice();
+    budget = rowsPerSlice;
   }
   return page.finish();
 }
@@ -99,8 +102,8 @@ class PageBuilder {
   #takes(bytes: number): boolean {
     if (this.#hasMore) return false;
     const { limit, bytesMax } = this.#request;
-    const places = this.#rows.length + this.#groups.length;
-    this.#hasMore = places >= limit || (places > 0 && this.#bytes + bytes > bytesMax);
+    const items = this.#rows.length + this.#groups.length;
+    this.#hasMore = items >= limit || (items > 0 && this.#bytes + bytes > bytesMax);
     if (!this.#hasMore) this.#bytes += bytes;
     return !this.#hasMore;
   }

@@ -26,9 +26,9 @@ import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./
 /** How much a scan reads before it yields to the event loop. */
 export interface ReaderOptions {
   /** Rows that a scan reads before it lets other work run. */
-  readonly rowsPerTurn: number;
+  readonly rowsPerSlice: number;
   /** Bytes that a scan reads before it lets other work run. */
-  readonly bytesPerTurn: number;
+  readonly bytesPerSlice: number;
   /** Rows that the history segments of a scan together read at a time. */
   readonly historyRows: number;
   /**
@@ -41,8 +41,8 @@ export interface ReaderOptions {
 }
 
 export const READER_DEFAULTS: ReaderOptions = {
-  rowsPerTurn: 256,
-  bytesPerTurn: 256 * 1024,
+  rowsPerSlice: 256,
+  bytesPerSlice: 256 * 1024,
   historyRows: 64,
   recentEventBytes: 128 * 1024,
   defer: () => setImmediate(),
@@ -98,11 +98,11 @@ export class RangeScanner {
       const revision = request.revision ?? view.stats.revision;
       const code = windowFailure(view.stats, revision);
       if (code !== null) return { type: "failed", code, revision: view.stats.revision };
-      const rowsMax = Math.max(1, Math.min(request.limit + 1, this.#options.rowsPerTurn));
+      const rowsMax = Math.max(1, Math.min(request.limit + 1, this.#options.rowsPerSlice));
       const current = new CurrentCursor(this.#views.engine.path, view.rows, { revision, rowsMax });
-      const { rowsPerTurn } = this.#options;
+      const { rowsPerSlice } = this.#options;
       const isLatest = revision === view.stats.revision;
-      if (isLatest) return await this.#page(request, current, { revision, rowsPerTurn });
+      if (isLatest) return await this.#page(request, current, { revision, rowsPerSlice });
       const sinceBytes = (view.stats.revision - revision) * EVENT_BYTES;
       const isRecent = sinceBytes <= this.#options.recentEventBytes;
       const recent = isRecent ? this.#openRecent(request, revision, opened) : null;
@@ -115,9 +115,9 @@ export class RangeScanner {
         const row = merged.next();
         return row == null ? row : past.versions.resolve(row);
       };
-      const pastRowsPerTurn = Math.ceil(rowsPerTurn / STEPS_PER_PAST_ROW);
+      const pastRowsPerSlice = Math.ceil(rowsPerSlice / STEPS_PER_PAST_ROW);
       const source: RowSource = { next, skipTo: (key) => merged.skipTo(key) };
-      return await this.#page(request, source, { revision, rowsPerTurn: pastRowsPerTurn });
+      return await this.#page(request, source, { revision, rowsPerSlice: pastRowsPerSlice });
     } finally {
       for (const rows of opened) rows.close();
     }
@@ -160,13 +160,13 @@ export class RangeScanner {
   async #page(
     request: ScanRequest,
     rows: RowSource,
-    { revision, rowsPerTurn }: { readonly revision: Revision; readonly rowsPerTurn: number },
+    { revision, rowsPerSlice }: { readonly revision: Revision; readonly rowsPerSlice: number },
   ): Promise<StoredPage> {
-    const endTurn = async (): Promise<void> => {
+    const endSlice = async (): Promise<void> => {
       await this.#options.defer();
       this.#assertOpen();
     };
-    const page = await readPage(request, rows, { rowsPerTurn, endTurn });
+    const page = await readPage(request, rows, { rowsPerSlice, endSlice });
     return { type: "page", revision, ...page };
   }
 
@@ -178,7 +178,7 @@ export class RangeScanner {
       this.#assertOpen();
       const rest = rows.slice(complete.length);
       const records = rest.map(({ record }) => record);
-      const part = rest.slice(0, countWithin(records, this.#options.bytesPerTurn));
+      const part = rest.slice(0, countWithin(records, this.#options.bytesPerSlice));
       for (const [at, record] of attachValues(this.#views.engine, part).entries()) {
         if (record === undefined) return null;
         complete.push({ key: part[at]?.key ?? new Uint8Array(0), record });

@@ -46,9 +46,9 @@ export interface StoredRow {
 export const READ_MS_MAX = 10;
 
 /**
- * The records of `rows` with their values, in one engine call; undefined where the value is gone. When
- * the disk is slow, only those of the first rows, one at least. A re-encryption may have replaced a
- * value meanwhile, so its length can differ from what its record says.
+ * The records of `rows` with their values, in one engine call; undefined where the value is gone.
+ * When the disk is slow, only those of the first rows, one at least. A re-encryption may have
+ * replaced a value meanwhile, so its length can differ from what its record says.
  */
 export function attachValues(
   engine: Engine,

@@ -204,7 +204,7 @@ test("a scan lets other work run between turns", async () => {
   let turns = 0;
   const reader = new EngineReader(engine, {
     ...READER_DEFAULTS,
-    rowsPerTurn: 100,
+    rowsPerSlice: 100,
     defer: async () => {
       turns += 1;
     },
@@ -219,7 +219,7 @@ test("a closed reader rejects, and ends scans that are under way", async () => {
   const gate = Promise.withResolvers<void>();
   const reader = new EngineReader(engine, {
     ...READER_DEFAULTS,
-    rowsPerTurn: 2,
+    rowsPerSlice: 2,
     defer: () => gate.promise,
   });
   const scan = reader.scan(EVERYTHING);

@@ -11,7 +11,7 @@ import {
   decodeLease,
   decodeRecord,
   decodeRecordInBlock,
-  type EventPlace,
+  type EventPosition,
   eventKey,
   type IdempotencyRecord,
   type KeyRange,
@@ -63,8 +63,8 @@ export class EngineReader implements StateReader {
     this.#engine = engine;
     this.#options = options;
     this.#views = {
-      visible: new StateViews(engine, options.bytesPerTurn, "visible"),
-      retained: new StateViews(engine, options.bytesPerTurn, "retained"),
+      visible: new StateViews(engine, options.bytesPerSlice, "visible"),
+      retained: new StateViews(engine, options.bytesPerSlice, "retained"),
     };
   }
 
@@ -79,13 +79,13 @@ export class EngineReader implements StateReader {
   getAt(key: Uint8Array, asked: Revision | null, window: HistoryWindow = "visible"): GetResult {
     this.#assertOpen();
     const views = this.#views[window];
-    const place = currentKey(key);
-    const [row, value] = this.#engine.getMany([STATS_KEY, place]);
+    const location = currentKey(key);
+    const [row, value] = this.#engine.getMany([STATS_KEY, location]);
     const stats = views.statsOf(row);
     const revision = asked ?? stats.revision;
     const code = windowFailure(stats, revision);
     if (code !== null) return { type: "failed", code, revision: stats.revision };
-    const current = this.#decode(place, value);
+    const current = this.#decode(location, value);
     // Nothing was deleted or replaced after the latest revision.
     const isLatest = revision === stats.revision;
     if (current === undefined && isLatest) return { type: "absent", revision };
@@ -275,7 +275,7 @@ export function readEvents(
   from: Revision,
   bytesMax: number,
 ): EventsResult {
-  const events: (EventPlace & StoredEvent)[] = [];
+  const events: (EventPosition & StoredEvent)[] = [];
   let bytes = 0;
   /** The revision to end with, once there are enough bytes. */
   let last: Revision | null = null;

@@ -21,7 +21,7 @@ import { ROCKS_DEFAULTS, RocksEngine } from "../../storage/engine/rocksdb.ts";
 import type { Engine } from "../engine.ts";
 import { StateMachine } from "../state-machine.ts";
 import { SnapshotImport } from "./import.ts";
-import { checkState, foundCluster } from "./restore.ts";
+import { checkState, forceNewCluster } from "./restore.ts";
 
 const LEASE = 7n;
 const GRANT = { type: "grantLease", lease: LEASE, ttlMs: 5000, owner: "a", leasesMax: 9 } as const;
@@ -59,7 +59,7 @@ async function restore(t: TestContext, source: Store): Promise<Store> {
   }
   backup.close();
   assert.deepEqual(target.finish(), source.state.summary);
-  foundCluster(engine, { configuration: members(3), revision: RESTORED_REVISION });
+  forceNewCluster(engine, { configuration: members(3), revision: RESTORED_REVISION });
   const state = StateMachine.open(engine);
   while (state.isCompactionPending) state.removeCompacted();
   await checkState(engine, () => undefined);
@@ -116,7 +116,7 @@ test("a restored store has the leases, idempotency records and hash of its sourc
   const source = await openStore(t);
   const mark = { id: new Uint8Array(16).fill(1), fingerprint: new Uint8Array(16).fill(2) };
   const command = { type: "delete", key: bytes("kept"), condition: { type: "none" } } as const;
-  const retried = { type: "once", mark, command } as const;
+  const retried = { type: "idempotent", mark, command } as const;
   applyAll(source.state, GRANT, put("leased", large("o")), attachLease("leased"), retried);
   applyAll(source.state, put("kept", large("k")));
   const { engine, state } = await restore(t, source);
@@ -125,7 +125,7 @@ test("a restored store has the leases, idempotency records and hash of its sourc
   const commands: Command[] = [retried, GRANT, { type: "revokeLease", lease: LEASE }];
   const entries = commands.map((one, at) => commandEntry(state.summary.appliedIndex + 1 + at, one));
   assert.deepEqual(
-    state.apply(entries, ORIGIN).settled.map(({ result }) => result),
+    state.apply(entries, ORIGIN).proposalResults.map(({ result }) => result),
     [
       { type: "repeated", revision: RESTORED_REVISION, record: 0 },
       { type: "failed", code: "LEASE_EXISTS", revision: RESTORED_REVISION, current: 0 },

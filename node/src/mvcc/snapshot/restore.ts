@@ -72,7 +72,7 @@ export interface NewCluster {
  * compacted, and is deleted once the member runs. The result is durable on return.
  * @throws StorageError
  */
-export function foundCluster(
+export function forceNewCluster(
   engine: Engine,
   { configuration, revision }: NewCluster,
 ): StateSummary {

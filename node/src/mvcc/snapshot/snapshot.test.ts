@@ -160,9 +160,9 @@ test("a chunk that is damaged, missing, twice or out of order is rejected", () =
   for (const [at, chunk] of chunks.entries()) {
     for (let round = 0; round < 30; round += 1) {
       const damaged = Uint8Array.from(chunk);
-      const place = draw(damaged.length);
-      damaged[place] = (damaged[place] ?? 0) ^ (1 << draw(8));
-      assert.ok(!isAccepted(source, chunks.with(at, damaged)), `chunk ${at} byte ${place}`);
+      const location = draw(damaged.length);
+      damaged[location] = (damaged[location] ?? 0) ^ (1 << draw(8));
+      assert.ok(!isAccepted(source, chunks.with(at, damaged)), `chunk ${at} byte ${location}`);
     }
     const cut = chunk.subarray(0, draw(chunk.length));
     assert.ok(!isAccepted(source, chunks.with(at, cut)), "cut");

@@ -2,7 +2,7 @@
 import {
   EVENT_BLOCK_FORMAT,
   EVENT_LENGTH_BYTES,
-  type EventPlace,
+  type EventPosition,
   type Scratch,
   toRevision,
 } from "../../kv/index.ts";
@@ -15,7 +15,7 @@ const BYTES_MIN = 4096;
  * every put another insertion into RocksDB's memtable, and every file merge another row.
  */
 export class BatchRow {
-  readonly #keyOf: (last: EventPlace) => Uint8Array;
+  readonly #keyOf: (last: EventPosition) => Uint8Array;
   readonly #bytesMax: number;
   #bytes = new Uint8Array(BYTES_MIN);
   #view = new DataView(this.#bytes.buffer);
@@ -26,7 +26,7 @@ export class BatchRow {
    * @param keyOf returns the row's key, given the revision of its last item
    * @param bytesMax size at which the row should be closed
    */
-  constructor(keyOf: (last: EventPlace) => Uint8Array, bytesMax: number) {
+  constructor(keyOf: (last: EventPosition) => Uint8Array, bytesMax: number) {
     this.#keyOf = keyOf;
     this.#bytesMax = bytesMax;
   }
@@ -37,7 +37,7 @@ export class BatchRow {
   }
 
   /** @returns true when the row should be closed now */
-  add({ revision, sub }: EventPlace, item: Uint8Array): boolean {
+  add({ revision, sub }: EventPosition, item: Uint8Array): boolean {
     if (this.#length === 0) this.#begin();
     const itemAt = this.#length + EVENT_LENGTH_BYTES;
     this.#reserve(itemAt + item.length);

@@ -2,7 +2,7 @@
  * An in-memory hash table of the IDs of idempotency records. Without it, every idempotent write
  * would need a disk lookup, and every ID its own row.
  */
-import { drawHashSecret, keyedHash } from "./keyed-hash.ts";
+import { keyedHash, randomHashSecret } from "./keyed-hash.ts";
 
 const ID_BYTES = 16;
 /** Enough for tests and idle clusters. */
@@ -30,7 +30,7 @@ function tableOf(capacity: number): Table {
 }
 
 export class IdempotencyIndex {
-  readonly #secret = drawHashSecret();
+  readonly #secret = randomHashSecret();
   readonly #capacityMax: number;
   #table: Table;
   #first: number;
@@ -86,13 +86,13 @@ export class IdempotencyIndex {
   /** Forgets the oldest record. */
   drop(): void {
     const { capacity, ids, latest, earlier } = this.#table;
-    const place = this.#first % capacity;
-    const hash = this.#hash(ids.subarray(place * ID_BYTES, (place + 1) * ID_BYTES));
+    const slot = this.#first % capacity;
+    const hash = this.#hash(ids.subarray(slot * ID_BYTES, (slot + 1) * ID_BYTES));
     // The oldest of its hash: the last link.
     let at = latest[hash] ?? 0;
-    if (at === place + 1) latest[hash] = 0;
+    if (at === slot + 1) latest[hash] = 0;
     else {
-      while (at > 0 && earlier[at - 1] !== place + 1) at = earlier[at - 1] ?? 0;
+      while (at > 0 && earlier[at - 1] !== slot + 1) at = earlier[at - 1] ?? 0;
       earlier[at - 1] = 0;
     }
     this.#first += 1;
@@ -100,12 +100,12 @@ export class IdempotencyIndex {
 
   #put(id: Uint8Array, atMs: number): void {
     const { capacity, ids, timesMs, latest, earlier } = this.#table;
-    const place = this.#next % capacity;
+    const slot = this.#next % capacity;
     const hash = this.#hash(id);
-    ids.set(id, place * ID_BYTES);
-    timesMs[place] = atMs;
-    earlier[place] = latest[hash] ?? 0;
-    latest[hash] = place + 1;
+    ids.set(id, slot * ID_BYTES);
+    timesMs[slot] = atMs;
+    earlier[slot] = latest[hash] ?? 0;
+    latest[hash] = slot + 1;
     this.#next += 1;
   }
 
@@ -120,9 +120,9 @@ export class IdempotencyIndex {
     this.#table = tableOf(this.#capacityMax);
     this.#next = this.#first;
     while (this.#next < end) {
-      const place = this.#next % old.capacity;
-      const id = old.ids.subarray(place * ID_BYTES, (place + 1) * ID_BYTES);
-      this.#put(id, old.timesMs[place] ?? Number.NaN);
+      const slot = this.#next % old.capacity;
+      const id = old.ids.subarray(slot * ID_BYTES, (slot + 1) * ID_BYTES);
+      this.#put(id, old.timesMs[slot] ?? Number.NaN);
     }
   }
 
@@ -130,10 +130,10 @@ export class IdempotencyIndex {
     return (keyedHash(this.#secret, id) >>> 0) % this.#table.capacity;
   }
 
-  #isAt(place: number, id: Uint8Array): boolean {
+  #isAt(slot: number, id: Uint8Array): boolean {
     const { ids } = this.#table;
     for (let at = 0; at < ID_BYTES; at += 1) {
-      if (ids[place * ID_BYTES + at] !== id[at]) return false;
+      if (ids[slot * ID_BYTES + at] !== id[at]) return false;
     }
     return true;
   }

@@ -5,7 +5,7 @@ import { bytes, ORIGIN, put, readerOf, remove, termAt } from "../../../testing/m
 import {
   type Command,
   encodeCommand,
-  type OnceCommand,
+  type RetryableCommand,
   TAG_IDEMPOTENCY,
   tagRange,
   toRevision,
@@ -13,7 +13,7 @@ import {
 import { toLogIndex } from "../../raft/index.ts";
 import { SnapshotImport } from "../snapshot/import.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
-import { FORGOTTEN_AT_ONCE } from "./pending-idempotency.ts";
+import { EXPIRED_PER_WRITE_MAX } from "./pending-idempotency.ts";
 
 const LIMITS = { recordsMax: 3, recordMsMax: 1000 };
 const options = { ...STATE_MACHINE_DEFAULTS, idempotency: LIMITS };
@@ -27,9 +27,9 @@ function markOf(name: string): { readonly id: Uint8Array; readonly fingerprint: 
 
 function once(name: string, command: Command): Command {
   return {
-    type: "once",
+    type: "idempotent",
     mark: markOf(name),
-    command: command as OnceCommand,
+    command: command as RetryableCommand,
   };
 }
 
@@ -47,7 +47,7 @@ function applyAt(state: StateMachine, ...commands: readonly Timed[]): readonly u
     const data = encodeCommand(header, command);
     return { index, term: termAt(first + at), type: "command", data } as const;
   });
-  return state.apply(entries, ORIGIN).settled.map(({ result }) => result);
+  return state.apply(entries, ORIGIN).proposalResults.map(({ result }) => result);
 }
 
 function now(command: Command): Timed {
@@ -170,7 +170,7 @@ test("neither a copy nor the first write after a quiet hour reads or forgets tho
   assert.ok(rows.next(1000).every(({ value }) => value.length < 4096));
   rows.close();
   applyAt(state, write(4000, 9000));
-  const [kept, forgotten] = [FORGOTTEN_AT_ONCE, FORGOTTEN_AT_ONCE - 1];
+  const [kept, forgotten] = [EXPIRED_PER_WRITE_MAX, EXPIRED_PER_WRITE_MAX - 1];
   assert.deepEqual(applyAt(state, write(kept, 9000)), [repeated(4001, kept)]);
   assert.notDeepEqual(applyAt(state, write(forgotten, 9000)), [repeated(4001, forgotten)]);
 });

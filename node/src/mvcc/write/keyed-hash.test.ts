@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drawHashSecret, keyedHash } from "./keyed-hash.ts";
+import { keyedHash, randomHashSecret } from "./keyed-hash.ts";
 
 /** The key 00 01 … 07 of the published test vectors. */
 const SECRET = [0x03020100, 0x07060504] as const;
@@ -25,5 +25,5 @@ test("hashes are those of HalfSipHash-1-3", () => {
 });
 
 test("each draw gives another secret", () => {
-  assert.notDeepEqual(drawHashSecret(), drawHashSecret());
+  assert.notDeepEqual(randomHashSecret(), randomHashSecret());
 });

@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
 /** 64 random bits, as two signed integers. */
 export type HashSecret = readonly [number, number];
 
-export function drawHashSecret(): HashSecret {
+export function randomHashSecret(): HashSecret {
   const bytes = randomBytes(8);
   return [bytes.readInt32LE(0), bytes.readInt32LE(4)];
 }

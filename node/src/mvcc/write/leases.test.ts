@@ -34,7 +34,7 @@ function next(state: StateMachine, command: Command): Entry {
 }
 
 function resultOf(state: StateMachine, command: Command): unknown {
-  return state.apply([next(state, command)], ORIGIN).settled[0]?.result;
+  return state.apply([next(state, command)], ORIGIN).proposalResults[0]?.result;
 }
 
 test("a revoked lease deletes all of its keys in one revision, and no others", () => {
@@ -97,8 +97,8 @@ test("each replica learns which leases begin and end", () => {
   const { state } = open();
   const commands = [grant, grant, withLease("a", LEASE), revoke];
   const entries = commands.map((command, at) => commandEntry(1 + at, command, ORIGIN + 1));
-  const { leases, settled } = state.apply(entries, ORIGIN);
-  assert.deepEqual(settled, []);
+  const { leases, proposalResults } = state.apply(entries, ORIGIN);
+  assert.deepEqual(proposalResults, []);
   assert.deepEqual(leases, [
     { type: "granted", lease: LEASE, ttlMs: 5000, grantedAt: 1 },
     { type: "revoked", lease: LEASE },
@@ -132,7 +132,10 @@ test("a lease takes no more keys than can be deleted at once", () => {
   const rejection = { type: "failed", code: "LEASE_FULL", revision, current: 0 };
   assert.deepEqual(resultOf(state, withLease("x".repeat(4000), LEASE)), rejection);
   // A key that has the lease already takes no more room.
-  assert.equal(state.apply([next(state, withLease(name(0), LEASE))], ORIGIN).settled.length, 1);
+  assert.equal(
+    state.apply([next(state, withLease(name(0), LEASE))], ORIGIN).proposalResults.length,
+    1,
+  );
   assert.equal(state.summary.revision, revision + 1);
   assert.deepEqual(resultOf(state, revoke), { type: "deleted", revision: revision + 2, count });
 });

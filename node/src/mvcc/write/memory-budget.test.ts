@@ -93,7 +93,7 @@ test("a range delete that needs more than its budget is rejected and changes not
   apply(...Array.from({ length: count }, (_, n) => put(longKey(n), "")));
   const before = state.summary;
   engine.forget();
-  const [rejected] = apply(deleteAll(count)).settled;
+  const [rejected] = apply(deleteAll(count)).proposalResults;
   const { revision } = before;
   assert.deepEqual(rejected?.result, {
     type: "failed",
@@ -103,7 +103,7 @@ test("a range delete that needs more than its budget is rejected and changes not
   });
   assert.deepEqual({ ...state.summary, appliedIndex: 0 }, { ...before, appliedIndex: 0 });
   const half = { start: bytes(longKey(0)), end: bytes(longKey(Math.floor(count / 2))) };
-  const [deleted] = apply({ type: "deleteRange", ...half, keysMax: count }).settled;
+  const [deleted] = apply({ type: "deleteRange", ...half, keysMax: count }).proposalResults;
   assert.equal(deleted?.result.type, "deleted");
   assert.ok(engine.largestWrite < 1.5 * DELETION_BYTES_MAX);
 });

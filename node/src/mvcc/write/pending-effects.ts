@@ -73,7 +73,7 @@ import { RecordOverlay } from "./record-overlay.ts";
 import { SupersededRecords } from "./superseded-records.ts";
 
 /** The first hashed byte of each effect that isn't an event. An event starts with its tag. */
-export const hashMarks = {
+export const HASH_MARKS = {
   compaction: 0x43,
   settings: 0x46,
   configuration: 0x47,
@@ -160,7 +160,7 @@ export class PendingEffects implements StateView, EffectSink {
   changeSettings(settings: ClusterSettings): void {
     this.follow(settings);
     const row = encodeSettings(settings);
-    this.#hashMarked(hashMarks.settings, row);
+    this.#hashMarked(HASH_MARKS.settings, row);
     this.putMeta(SETTINGS_KEY, row);
   }
 
@@ -279,7 +279,7 @@ export class PendingEffects implements StateView, EffectSink {
    * there.
    */
   replaceValue(key: Uint8Array, value: Uint8Array, previous: StoredRecord): void {
-    this.#hashMarked(hashMarks.reencrypted, key);
+    this.#hashMarked(HASH_MARKS.reencrypted, key);
     this.#hash(value);
     const record = withValue(previous, value);
     const isDetached = previous.value === null;
@@ -290,21 +290,21 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
-    this.#hashMarked(hashMarks.lease, this.#leases.grant(id, lease));
+    this.#hashMarked(HASH_MARKS.lease, this.#leases.grant(id, lease));
   }
 
   markLease(id: bigint, idleSinceMs: number | null): void {
-    this.#hashMarked(hashMarks.lease, this.#leases.mark(id, idleSinceMs));
+    this.#hashMarked(HASH_MARKS.lease, this.#leases.mark(id, idleSinceMs));
   }
 
   advanceLeaseClock(clockMs: number): void {
     this.stats.leaseClockMs = Math.max(this.stats.leaseClockMs, clockMs);
-    this.#hashNumber(hashMarks.leaseClock, this.stats.leaseClockMs);
+    this.#hashNumber(HASH_MARKS.leaseClock, this.stats.leaseClockMs);
   }
 
   endLease(id: bigint, why: LeaseEnd): void {
     this.#leases.end(id, why);
-    this.#hashMarked(hashMarks.lease, leaseKey(id));
+    this.#hashMarked(HASH_MARKS.lease, leaseKey(id));
   }
 
   recordOf(mark: IdempotencyMark): number | null {
@@ -312,7 +312,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   remember(mark: IdempotencyMark, result: CommandResult): void {
-    this.#hashMarked(hashMarks.idempotency, this.#idempotency.add(mark, result, this.timestampMs));
+    this.#hashMarked(HASH_MARKS.idempotency, this.#idempotency.add(mark, result, this.timestampMs));
   }
 
   takeLeaseChanges(): readonly LeaseChange[] {
@@ -321,7 +321,7 @@ export class PendingEffects implements StateView, EffectSink {
 
   compact(compactRevision: Revision): void {
     this.stats.compactRevision = compactRevision;
-    this.#hashNumber(hashMarks.compaction, compactRevision);
+    this.#hashNumber(HASH_MARKS.compaction, compactRevision);
   }
 
   #hashNumber(mark: number, value: number): void {
@@ -337,14 +337,14 @@ export class PendingEffects implements StateView, EffectSink {
    */
   changeMembers({ index, data }: Entry): void {
     if (index === 1) this.#begin();
-    this.#hashMarked(hashMarks.configuration, data);
+    this.#hashMarked(HASH_MARKS.configuration, data);
   }
 
   #begin(): void {
     this.#advance(FIRST_REVISION);
     // A block without events: the latest block always has the latest revision.
-    const place = { revision: FIRST_REVISION, sub: 0 };
-    this.#batch.put(eventKey(place), Uint8Array.of(EVENT_BLOCK_FORMAT));
+    const position = { revision: FIRST_REVISION, sub: 0 };
+    this.#batch.put(eventKey(position), Uint8Array.of(EVENT_BLOCK_FORMAT));
   }
 
   #hashMarked(mark: number, data: Uint8Array): void {
@@ -400,8 +400,8 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Notes what the engine has of a key, in the row at `stored`. */
   #add(key: Uint8Array, stored: Uint8Array, row: Uint8Array | undefined): StoredRecord | undefined {
-    const place = { path: this.#engine.path, key: stored };
-    const record = row === undefined ? undefined : decodeRow(place, row, decodeRecord);
+    const location = { path: this.#engine.path, key: stored };
+    const record = row === undefined ? undefined : decodeRow(location, row, decodeRecord);
     this.#overlay.add(key, record);
     return record;
   }
@@ -421,9 +421,9 @@ export class PendingEffects implements StateView, EffectSink {
   /** Encodes the event at the buffer's start, so that the record can follow for one hash. */
   #putEvent(revision: Revision, event: StoredEvent): number {
     this.#advance(revision);
-    const place = { revision, sub: this.#sub };
-    const eventEnd = writeEvent(this.#scratch, writeEventKey(this.#scratch, 0, place), event);
-    const isFull = this.#events.add(place, this.#scratch.slice(SLICES.event, 0, eventEnd));
+    const position = { revision, sub: this.#sub };
+    const eventEnd = writeEvent(this.#scratch, writeEventKey(this.#scratch, 0, position), event);
+    const isFull = this.#events.add(position, this.#scratch.slice(SLICES.event, 0, eventEnd));
     if (isFull) this.#events.close(this.#batch);
     return eventEnd;
   }

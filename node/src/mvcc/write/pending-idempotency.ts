@@ -41,7 +41,7 @@ export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
  * Maximum number of records that one write expires. Otherwise the first write after a quiet hour
  * would expire hundreds of thousands and stall all others. Must be the same on all members.
  */
-export const FORGOTTEN_AT_ONCE = 16;
+export const EXPIRED_PER_WRITE_MAX = 16;
 
 /** Blocks that are read at a time. */
 const BLOCKS_READ = 256;
@@ -62,8 +62,8 @@ export class PendingIdempotency {
     this.#batch = batch;
     this.#limits = limits;
     const [row] = engine.getMany([IDEMPOTENCY_KEY]);
-    const place = { path: engine.path, key: IDEMPOTENCY_KEY };
-    const stats = row === undefined ? NO_RECORDS : decodeRow(place, row, decodeIdempotencyStats);
+    const location = { path: engine.path, key: IDEMPOTENCY_KEY };
+    const stats = row === undefined ? NO_RECORDS : decodeRow(location, row, decodeIdempotencyStats);
     this.#clockMs = stats.clockMs;
     const { index, block } = load(engine, stats, limits);
     this.#index = index;
@@ -110,7 +110,7 @@ export class PendingIdempotency {
   #forgetOldest(): void {
     const index = this.#index;
     const { recordsMax, recordMsMax } = this.#limits;
-    for (let count = 0; count < FORGOTTEN_AT_ONCE && index.size > 0; count += 1) {
+    for (let count = 0; count < EXPIRED_PER_WRITE_MAX && index.size > 0; count += 1) {
       if (index.size < recordsMax && this.#clockMs - index.oldestMs <= recordMsMax) return;
       index.drop();
       // The block before has no other record any more.

@@ -68,9 +68,9 @@ export class PendingLeases {
     const rows = this.#engine.iterate(leasedRange(id));
     try {
       for (let batch = rows.next(rowsMax); batch.length > 0; batch = rows.next(rowsMax)) {
-        const places = batch.map((row) => currentKey(keyWithLease(row.key)));
-        const records = this.#engine.getMany(places);
-        for (const [at, key] of places.entries()) {
+        const rowKeys = batch.map((row) => currentKey(keyWithLease(row.key)));
+        const records = this.#engine.getMany(rowKeys);
+        for (const [at, key] of rowKeys.entries()) {
           // A row that is missing doesn't decode either.
           const record = decodeRow({ path, key }, records[at] ?? NO_ROW, decodeRecord);
           yield { key: key.subarray(1), record };

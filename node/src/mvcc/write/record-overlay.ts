@@ -42,7 +42,7 @@ export class RecordCache {
   /** Buckets of `WAYS` positions. A position counts bytes over all rounds of the ring. */
   readonly #slots: Float64Array;
   /** The offset of each position in the ring. Computing it would cost as much as the lookup. */
-  readonly #places: Int32Array;
+  readonly #offsets: Int32Array;
   /** The hash of each slot's key, which avoids most key comparisons. */
   readonly #hashes: Int32Array;
   readonly #bucketMask: number;
@@ -62,7 +62,7 @@ export class RecordCache {
     this.#ringBytes = bytesMax;
     const buckets = 2 ** Math.floor(Math.log2(bytesMax / BYTES_PER_SLOT / WAYS));
     this.#slots = new Float64Array(buckets * WAYS);
-    this.#places = new Int32Array(buckets * WAYS);
+    this.#offsets = new Int32Array(buckets * WAYS);
     this.#hashes = new Int32Array(buckets * WAYS);
     this.#bucketMask = buckets - 1;
   }
@@ -71,7 +71,7 @@ export class RecordCache {
   get(hashed: HashedKey): StoredRecord | undefined {
     const slot = this.#find(hashed);
     if (slot < 0) return undefined;
-    const at = this.#placeIn(slot);
+    const at = this.#offsetOf(slot);
     const recordAt = at + HEADER_BYTES + hashed.key.length;
     return readRecord(this.#ring, recordAt, recordAt + this.#ring.view.getUint32(at + 4));
   }
@@ -83,8 +83,8 @@ export class RecordCache {
     const known = this.#find(hashed);
     if (HEADER_BYTES + key.length + bytes > CACHED_ENTRY_BYTES_MAX) {
       if (known >= 0) this.#slots[known] = NOWHERE;
-    } else if (known >= 0 && this.#ring.view.getUint32(this.#placeIn(known) + 4) === bytes) {
-      writeRecord(this.#ring, this.#placeIn(known) + HEADER_BYTES + key.length, record);
+    } else if (known >= 0 && this.#ring.view.getUint32(this.#offsetOf(known) + 4) === bytes) {
+      writeRecord(this.#ring, this.#offsetOf(known) + HEADER_BYTES + key.length, record);
     } else {
       const slot = known >= 0 ? known : this.#oldestSlot(hashed.hash);
       this.#append(slot, hashed, record);
@@ -129,13 +129,13 @@ export class RecordCache {
     this.#ring.bytes.set(key, at + HEADER_BYTES);
     writeRecord(this.#ring, at + HEADER_BYTES + key.length, record);
     this.#slots[slot] = this.#head;
-    this.#places[slot] = at;
+    this.#offsets[slot] = at;
     this.#hashes[slot] = hash;
     this.#head += size;
   }
 
-  #placeIn(slot: number): number {
-    return this.#places[slot] ?? NOWHERE;
+  #offsetOf(slot: number): number {
+    return this.#offsets[slot] ?? NOWHERE;
   }
 
   /** Nothing was written over it. */
@@ -145,7 +145,7 @@ export class RecordCache {
 
   #hasKey(slot: number, key: Uint8Array): boolean {
     const { bytes, view } = this.#ring;
-    const at = this.#placeIn(slot);
+    const at = this.#offsetOf(slot);
     if (view.getUint32(at) !== key.length) return false;
     for (let n = 0; n < key.length; n += 1) {
       if (bytes[at + HEADER_BYTES + n] !== key[n]) return false;

@@ -59,7 +59,7 @@ export class SupersededRecords {
   /**
    * Keeps what a put replaced.
    * @param at from where on the scratch buffer is free
-   * @param sub of the put, see `EventPlace`
+   * @param sub of the put, see `EventPosition`
    */
   replace(at: number, old: PackedRecord, sub: number): void {
     const { key, record } = old;
@@ -71,8 +71,8 @@ export class SupersededRecords {
 
   /** Gives a record a row of its own. @param at as for `replace` */
   add(at: number, key: Uint8Array, previous: StoredRecord): void {
-    const place = { segment: this.#segment.first, key, revision: previous.modRevision };
-    const keyEnd = writeHistoryKey(this.#scratch, at, place);
+    const position = { segment: this.#segment.first, key, revision: previous.modRevision };
+    const keyEnd = writeHistoryKey(this.#scratch, at, position);
     const recordEnd = writeRecord(this.#scratch, keyEnd, previous);
     this.#batch.put(
       this.#scratch.slice(SLICES.historyKey, at, keyEnd),
@@ -92,8 +92,8 @@ export class SupersededRecords {
 
   #pack(at: number, old: PackedRecord, sub: number): void {
     const end = writePackedRecord(this.#scratch, at, old);
-    const place = { revision: old.supersededBy, sub };
-    if (this.#packed.add(place, this.#scratch.slice(SLICES.packed, at, end))) this.close();
+    const position = { revision: old.supersededBy, sub };
+    if (this.#packed.add(position, this.#scratch.slice(SLICES.packed, at, end))) this.close();
     this.#segment.add(end - at);
   }
 }

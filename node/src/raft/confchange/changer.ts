@@ -58,8 +58,8 @@ function planAddition(
   const namesake = current.members.find((member) => member.name === name);
   if (namesake !== undefined) return invalid(`node ${namesake.id} has the name ${name}`);
   if (current.members.length >= MEMBERS_MAX) return invalid(`there are ${MEMBERS_MAX} members`);
-  const fault = addressFault(change);
-  if (fault !== null) return invalid(fault);
+  const error = addressError(change);
+  if (error !== null) return invalid(error);
   const id = toNodeId(index);
   const learner: Member = { id, incarnation, name, peerAddress, clientAddress, role: "learner" };
   return planned([...current.members, learner]);
@@ -70,13 +70,13 @@ function planAddresses(
   member: Member,
   change: Readdressing,
 ): ConfigurationPlan {
-  const fault = addressFault(change);
-  if (fault !== null) return invalid(fault);
+  const error = addressError(change);
+  if (error !== null) return invalid(error);
   const { peerAddress, clientAddress } = change;
   return replaced(current, { ...member, peerAddress, clientAddress });
 }
 
-function addressFault(change: Addition | Readdressing): string | null {
+function addressError(change: Addition | Readdressing): string | null {
   for (const address of [change.peerAddress, change.clientAddress]) {
     if (address.length >= 1 && address.length <= MEMBER_ADDRESS_LENGTH_MAX) continue;
     return `the address ${JSON.stringify(address)} is not 1 to ${MEMBER_ADDRESS_LENGTH_MAX} long`;

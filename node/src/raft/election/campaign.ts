@@ -9,7 +9,7 @@ import { tallyVotes } from "../quorum.ts";
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from "../roles.ts";
 import { termAfter } from "../types.ts";
 import { mostCaughtUpVoter, sendTimeoutNow } from "./transfer.ts";
-import { standingOf } from "./vote.ts";
+import { electionViewOf } from "./vote.ts";
 
 /**
  * After the last term there can be no election. A node that got there stays up without a leader, so
@@ -45,7 +45,7 @@ export function barFromLeading(node: NodeState): void {
 /** The election timeout passed. */
 export function startPreVote(node: NodeState): void {
   becomePreCandidate(node);
-  const { voters, lastLogIndex, lastLogTerm } = standingOf(node);
+  const { voters, lastLogIndex, lastLogTerm } = electionViewOf(node);
   if (tallyVotes(voters, node.votes) === "won") {
     startElection(node, false);
     return;
@@ -65,7 +65,7 @@ export function startPreVote(node: NodeState): void {
 
 function startElection(node: NodeState, leadershipTransfer: boolean): void {
   becomeCandidate(node);
-  const { voters, lastLogIndex, lastLogTerm } = standingOf(node);
+  const { voters, lastLogIndex, lastLogTerm } = electionViewOf(node);
   if (tallyVotes(voters, node.votes) === "won") {
     becomeLeader(node);
     return;
@@ -89,10 +89,10 @@ export function handleRequestPreVoteResponse(
   node: NodeState,
   message: RequestPreVoteResponse,
 ): void {
-  const respondsThisCampaign = message.voteGranted
+  const isForThisCampaign = message.voteGranted
     ? message.term === node.currentTerm + 1
     : message.term === node.currentTerm;
-  if (node.role !== "preCandidate" || !respondsThisCampaign) return;
+  if (node.role !== "preCandidate" || !isForThisCampaign) return;
   const outcome = countVote(node, message);
   if (outcome === "won") startElection(node, false);
   else if (outcome === "lost") becomeFollower(node, node.currentTerm, null);
@@ -132,5 +132,5 @@ function countVote(
 ): "won" | "lost" | "pending" {
   // A server votes once per term, so any further response is a duplicate.
   if (!node.votes.has(message.from)) node.votes.set(message.from, message.voteGranted);
-  return tallyVotes(standingOf(node).voters, node.votes);
+  return tallyVotes(electionViewOf(node).voters, node.votes);
 }

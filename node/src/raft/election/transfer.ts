@@ -77,7 +77,7 @@ export function tickTransfer(node: NodeState): void {
 }
 
 /** Ends a transfer when a new leader is known. It succeeded unless that leader is this node. */
-export function settleTransfer(node: NodeState, leader: NodeId): void {
+export function finishTransfer(node: NodeState, leader: NodeId): void {
   const { transfer } = node;
   if (transfer === null) return;
   node.transfer = null;

@@ -25,13 +25,13 @@ import { indexBefore, type LogIndex, type NodeId, type Term, toTerm } from "../t
  * a leader changes the members only after a majority without the learner has an entry of its own
  * term, and every majority includes a voter that defends this entry.
  */
-export interface ElectionStanding {
+export interface ElectionView {
   readonly voters: readonly NodeId[];
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
 }
 
-export function standingOf({ id, commitIndex, configurations, log }: NodeState): ElectionStanding {
+export function electionViewOf({ id, commitIndex, configurations, log }: NodeState): ElectionView {
   const { voters, formerVoters } = configurations;
   const withoutVoteSince = configurations.withoutVoteSince(id);
   if (withoutVoteSince === null) {
@@ -47,9 +47,9 @@ export function standingOf({ id, commitIndex, configurations, log }: NodeState):
 /** A log at least as up to date as this node's has all that may be committed (§5.4.1). */
 export function isUpToDate(
   node: NodeState,
-  candidate: Pick<ElectionStanding, "lastLogIndex" | "lastLogTerm">,
+  candidate: Pick<ElectionView, "lastLogIndex" | "lastLogTerm">,
 ): boolean {
-  const own = standingOf(node);
+  const own = electionViewOf(node);
   if (candidate.lastLogTerm !== own.lastLogTerm) return candidate.lastLogTerm > own.lastLogTerm;
   return candidate.lastLogIndex >= own.lastLogIndex;
 }

@@ -144,10 +144,10 @@ function sendNext(node: NodeState, peer: PeerProgress): boolean {
   const endIndex = endFor(node, peer);
   const entries = entriesFor(node, peer, endIndex);
   // A batch that is being collected leaves soon, and carries the commit index.
-  const isTold = isGathering(node, peer) && peer.nextIndex <= endIndex;
-  const isCommitDue = node.commitIndex > peer.commitSent && !isTold;
-  const isNewsForPeer = peer.state === "probe" || isCommitDue;
-  if (entries.length === 0 && !peer.isAppendDue && !isNewsForPeer) return false;
+  const isCommitPiggybacked = isBatching(node, peer) && peer.nextIndex <= endIndex;
+  const isCommitDue = node.commitIndex > peer.commitSent && !isCommitPiggybacked;
+  const hasUpdate = peer.state === "probe" || isCommitDue;
+  if (entries.length === 0 && !peer.isAppendDue && !hasUpdate) return false;
   sendAppend(node, peer, { prevLogTerm, entries });
   return entries.length > 0 && peer.nextIndex <= endIndex;
 }
@@ -173,7 +173,7 @@ function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): re
     // A slice has one entry at least, however large it is.
     if (isProbe && dataBytes(entries) > PROBE_BYTES_MAX) return NO_ENTRIES;
     if (endIndex < log.lastIndex) return entries.filter(({ index }) => index <= endIndex);
-    return isGathering(node, peer) && mayGrow(node, entries) ? NO_ENTRIES : entries;
+    return isBatching(node, peer) && mayGrow(node, entries) ? NO_ENTRIES : entries;
   }
   // A probe needs no entries to find out where the logs agree.
   if (peer.state === "replicate" && peer.reading === "idle") {
@@ -193,7 +193,7 @@ function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): re
  * the first entry is durable locally. That takes about as long as the follower's disk needs for the
  * entries in flight, and doesn't grow with the distance to the follower.
  */
-function isGathering({ log, options }: NodeState, { inflight, nextIndex }: PeerProgress): boolean {
+function isBatching({ log, options }: NodeState, { inflight, nextIndex }: PeerProgress): boolean {
   const isAhead = inflight.count >= options.appendsAheadMax || inflight.bytes >= AHEAD_BYTES;
   return isAhead && nextIndex > log.persistedIndex;
 }

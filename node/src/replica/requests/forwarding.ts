@@ -242,8 +242,8 @@ export class Forwarding implements PendingRequests {
     for (const { to, message } of byPeer.values()) this.#ports.send(to, message);
   }
 
-  applied({ summary: { appliedTerm }, settled }: Applied): void {
-    this.#table.settle(settled);
+  applied({ summary: { appliedTerm }, proposalResults }: Applied): void {
+    this.#table.settle(proposalResults);
     if (appliedTerm <= this.#appliedTerm) return;
     this.#appliedTerm = appliedTerm;
     this.#table.revive(appliedTerm);

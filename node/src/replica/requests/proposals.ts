@@ -6,7 +6,7 @@
  */
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";
-import type { SettledCommand } from "../ports.ts";
+import type { ProposalResult } from "../ports.ts";
 import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 
@@ -129,7 +129,7 @@ export class ProposalTable {
   }
 
   /** Results of applied entries. Sequences that were given up are skipped. */
-  settle(settled: readonly SettledCommand[]): void {
+  settle(settled: readonly ProposalResult[]): void {
     for (const { sequence, result } of settled) {
       const proposal = this.#remove(sequence);
       if (proposal === undefined) continue;

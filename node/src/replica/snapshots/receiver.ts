@@ -22,7 +22,7 @@ export function isSnapshotWanted(
   if (metadata.term > term) return false;
   const message = { type: "installSnapshot", from, to: self, term, snapshot: metadata } as const;
   if (whyImpossible(loop.status, message) !== null) return false;
-  loop.input({ type: "message", message, mayLie: true });
+  loop.input({ type: "message", message, isUntrusted: true });
   loop.step();
   const { leader, commitIndex, term: current } = loop.status;
   return leader === from && current === term && metadata.index > commitIndex;

@@ -9,7 +9,7 @@ import {
   type CommandFailure,
   type CommandResult,
   type IdempotencyRecord,
-  isOnceCommand,
+  isRetryableCommand,
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
@@ -79,10 +79,11 @@ export class OnceWriter {
     if (idempotency === undefined) {
       return { result: await replica.propose(command, deadlineMs), isRepeated: false };
     }
-    if (!isOnceCommand(command)) throw new Error(`${command.type} can't have an idempotency key`);
+    if (!isRetryableCommand(command))
+      throw new Error(`${command.type} can't have an idempotency key`);
     const fingerprint = this.#sealer.fingerprint(idempotency.asks, idempotency.body);
     const mark = { id: idOf(identity, idempotency), fingerprint };
-    const result = await replica.propose({ type: "once", mark, command }, deadlineMs);
+    const result = await replica.propose({ type: "idempotent", mark, command }, deadlineMs);
     if (result.type !== "repeated") return { result, isRepeated: false };
     const record = await replica.idempotencyRecord(result.record);
     // After an election, thousands of retries may be settled at once, and each hashes its body.

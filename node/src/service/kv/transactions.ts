@@ -16,7 +16,7 @@ import {
   allPuts,
   type CommandFailure,
   type CommandResult,
-  isTriedAgain,
+  isRetriedByProposer,
   type KvRecord,
   leaseAfter,
   type OperationResult,
@@ -191,7 +191,7 @@ export class Transactions {
       if (plan.type !== "propose") return plan;
       const proposed = await this.#ports.writer.propose(call.replica, timed(call), plan.command);
       const { result } = proposed;
-      if (result.type !== "failed" || !isTriedAgain(result.code)) return proposed;
+      if (result.type !== "failed" || !isRetriedByProposer(result.code)) return proposed;
       // The first retry is immediate: it usually finds that the comparison no longer holds.
       if (conflicts > 0) await sleep(Math.random() * Math.min(BACKOFF_MS_MAX, 2 ** conflicts));
       if (performance.now() < call.endsAtMs) continue;

@@ -43,7 +43,7 @@ function released(): void {}
 export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };
 
 function operationsOf(command: Proposal): readonly Operation[] {
-  if (command.type === "once") return operationsOf(command.command);
+  if (command.type === "idempotent") return operationsOf(command.command);
   if (command.type === "batch") return command.operations;
   if (command.type === "transaction")
     return [...allPuts(command), ...(command.expectedDeletes ?? [])];

@@ -1,5 +1,5 @@
 /** Changes as watchers see them. Values are read and decrypted when the first one asks. */
-import { type EventPlace, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
+import { type EventPosition, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
 import type { EventsResult, StateReader } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/keys.ts";
@@ -42,11 +42,11 @@ export class Change {
   readonly revision: Revision;
   /** The key didn't exist before. */
   readonly created: boolean;
-  readonly #event: EventPlace & StoredEvent;
+  readonly #event: EventPosition & StoredEvent;
   readonly #ports: ChangePorts;
   #hasPrevious: boolean;
 
-  constructor(event: EventPlace & StoredEvent, ports: ChangePorts) {
+  constructor(event: EventPosition & StoredEvent, ports: ChangePorts) {
     this.type = event.type;
     this.key = event.key;
     this.order = toOrder(event.key);

@@ -109,7 +109,7 @@ export class DataDir {
    * data loss, a repeated request would revive a member that has forgotten its votes and the
    * entries that it acknowledged.
    */
-  admissionFault({ nodeId, members }: JoinRequest): string | null {
+  admissionError({ nodeId, members }: JoinRequest): string | null {
     const { name } = this.options;
     const admitted = members.find(({ id }) => id === nodeId);
     if (admitted === undefined) return `the request doesn't list member ${nodeId}`;
@@ -127,8 +127,8 @@ export class DataDir {
    */
   join(request: JoinRequest): Identity {
     this.#assertBlank();
-    const fault = this.admissionFault(request);
-    if (fault !== null) throw new StorageError("WRONG_IDENTITY", fault);
+    const error = this.admissionError(request);
+    if (error !== null) throw new StorageError("WRONG_IDENTITY", error);
     const { clusterId, nodeId, members } = request;
     const { incarnation } = this;
     const identity = { clusterId, nodeId, incarnation, name: this.options.name };

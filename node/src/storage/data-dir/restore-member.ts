@@ -4,7 +4,7 @@
  * so an interrupted restore leaves a blank node and can be repeated.
  */
 import { type Revision, toRevision } from "../../kv/index.ts";
-import { checkState, foundCluster, SnapshotImport } from "../../mvcc/index.ts";
+import { checkState, forceNewCluster, SnapshotImport } from "../../mvcc/index.ts";
 import { type LogIndex, type Member, toNodeId } from "../../raft/index.ts";
 import type { Identity, StateSummary } from "../../replica/index.ts";
 import { BackupError, readBackup, sealedValueOf } from "../backup-reader.ts";
@@ -71,7 +71,7 @@ export async function restoreMember(
   }
 }
 
-interface FoundedState {
+interface RestoredState {
   readonly state: StateSummary;
   readonly salvaged?: SalvagedState;
 }
@@ -80,7 +80,7 @@ async function fromBackup(
   path: string,
   request: RestoreRequest,
   backup: AsyncIterable<Uint8Array>,
-): Promise<FoundedState> {
+): Promise<RestoredState> {
   const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);
   try {
     return { state: found(engine, request, await importState(engine, request, backup)) };
@@ -94,7 +94,7 @@ function fromMember(
   path: string,
   request: RestoreRequest,
   member: StoppedMember,
-): Promise<FoundedState> {
+): Promise<RestoredState> {
   return member.salvage(path, async (engine, salvaged) => {
     const summary = await checkState(engine, request.onValue);
     return { state: found(engine, request, summary), salvaged };
@@ -102,7 +102,7 @@ function fromMember(
 }
 
 function found(engine: RocksEngine, request: RestoreRequest, old: StateSummary): StateSummary {
-  return foundCluster(engine, {
+  return forceNewCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
     revision: toRevision(request.revisionAfter(old.revision)),
   });

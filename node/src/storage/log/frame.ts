@@ -8,8 +8,8 @@
  *  24 payload CRC u32   28 zero u32                          32 first index u64
  *  40 current term u64  48 voted for u64 (0: none)         56 zero u64
  *
- * Both CRCs start from the segment's salt, which clients don't know: bytes inside a user's key or value
- * can never pass for a frame. Position and ordinal reveal a write that landed elsewhere or a
+ * Both CRCs start from the segment's salt, which clients don't know: bytes inside a user's key or
+ * value can never pass for a frame. Position and ordinal reveal a write that landed elsewhere or a
  * frame that was lost. 64 divides a sector, so a header is never torn, only there or not.
  */
 import { crc32 } from "node:zlib";

@@ -38,7 +38,7 @@ export class FrameTable {
   }
 
   add(row: FrameRow): void {
-    if (this.#end === this.#firstIndex.length) this.#makeRoom();
+    if (this.#end === this.#firstIndex.length) this.#grow();
     this.#firstIndex[this.#end] = row.firstIndex;
     this.#segment[this.#end] = row.segment;
     this.#position[this.#end] = row.position;
@@ -95,7 +95,7 @@ export class FrameTable {
   }
 
   /** Moves the rows to the front, into arrays twice as large when more than half is in use. */
-  #makeRoom(): void {
+  #grow(): void {
     const rows = this.size * 2 > this.#firstIndex.length ? this.#firstIndex.length * 2 : undefined;
     this.#firstIndex = this.#moved(this.#firstIndex, new Float64Array(rows ?? this.#end));
     this.#segment = this.#moved(this.#segment, new Float64Array(rows ?? this.#end));

@@ -32,7 +32,7 @@ export type ReadOnlyLog = Pick<
   "baseIndex" | "lastIndex" | "termAt" | "read" | "close"
 >;
 
-interface LogPlace {
+interface LogLocation {
   readonly files: Files;
   readonly directory: string;
   readonly options: LogOptions;
@@ -62,13 +62,13 @@ export class SegmentedLog {
   #isSyncing = false;
   #failure: unknown = null;
 
-  private constructor(place: LogPlace, contents: LogContents) {
-    this.#files = place.files;
-    this.#directory = place.directory;
-    this.#options = place.options;
+  private constructor(location: LogLocation, contents: LogContents) {
+    this.#files = location.files;
+    this.#directory = location.directory;
+    this.#options = location.options;
     this.#segments = contents.segments;
     this.#view = contents.view;
-    this.#unapplied = new UnappliedEntries(place.options.tailBytesMax);
+    this.#unapplied = new UnappliedEntries(location.options.tailBytesMax);
     this.#hardState = contents.hardState;
   }
 
@@ -327,7 +327,7 @@ export class SegmentedLog {
     const last = this.#last();
     let payloadBytes = 0;
     for (const block of frame.blocks) payloadBytes += block.bytes.length;
-    if (last.hasRoomFor(payloadBytes) && first >= last.header.firstIndex) return last;
+    if (last.fits(payloadBytes) && first >= last.header.firstIndex) return last;
     const header = this.#nextHeader(first, this.termAt(first - 1) ?? 0);
     return this.#addSegment(header);
   }

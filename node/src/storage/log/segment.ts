@@ -92,7 +92,7 @@ export class Segment {
   }
 
   /** Whether a payload fits; an empty segment takes one of any size. */
-  hasRoomFor(payloadBytes: number): boolean {
+  fits(payloadBytes: number): boolean {
     return this.#frames === 0 || this.#end + frameBytes(payloadBytes) <= this.#options.segmentBytes;
   }
 

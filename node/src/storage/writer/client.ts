@@ -27,7 +27,7 @@ import type {
   WriterRequest,
   WriterResponse,
 } from "./messages.ts";
-import { unpackSettled } from "./messages.ts";
+import { unpackResults } from "./messages.ts";
 
 /** What one group of writes or applies took, for metrics. */
 export type StorageTiming =
@@ -258,9 +258,14 @@ export class WriterClient implements Storage, UsageMeter {
     this.#ports.onTiming({ type: "apply", ms, entries });
     const { leases, divergence } = rest;
     this.#noteUsage(rest.usage);
-    take(this.#applies)({ summary, settled: unpackSettled(rest.settled), leases, divergence });
+    take(this.#applies)({
+      summary,
+      proposalResults: unpackResults(rest.proposalResults),
+      leases,
+      divergence,
+    });
     for (let n = 1; n < requests; n += 1) {
-      take(this.#applies)({ summary, settled: [], leases: [], divergence: null });
+      take(this.#applies)({ summary, proposalResults: [], leases: [], divergence: null });
     }
   }
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type CommandResult, toRevision } from "../../kv/index.ts";
-import type { SettledCommand } from "../../replica/index.ts";
-import { packSettled, unpackSettled } from "./messages.ts";
+import type { ProposalResult } from "../../replica/index.ts";
+import { packResults, unpackResults } from "./messages.ts";
 
 const revision = toRevision(2 ** 40 + 7);
 const results: readonly CommandResult[] = [
@@ -23,15 +23,15 @@ const results: readonly CommandResult[] = [
 ];
 
 test("every kind of result comes back as it went, in order", () => {
-  const settled: readonly SettledCommand[] = results.map((result, at) => ({
+  const proposalResults: readonly ProposalResult[] = results.map((result, at) => ({
     sequence: 2 ** 32 - 1 - at,
     result,
   }));
-  assert.deepEqual(unpackSettled(packSettled(settled)), settled);
-  assert.deepEqual(unpackSettled(packSettled([])), []);
+  assert.deepEqual(unpackResults(packResults(proposalResults)), proposalResults);
+  assert.deepEqual(unpackResults(packResults([])), []);
 });
 
 test("numbers that no result has are rejected", () => {
-  assert.throws(() => unpackSettled(Float64Array.of(1, 99, 1, 0, 0)), /no command result.* 99/);
-  assert.throws(() => unpackSettled(Float64Array.of(1, 6, 1, 99, 0)), /no failure.* 99/);
+  assert.throws(() => unpackResults(Float64Array.of(1, 99, 1, 0, 0)), /no command result.* 99/);
+  assert.throws(() => unpackResults(Float64Array.of(1, 6, 1, 99, 0)), /no failure.* 99/);
 });

@@ -10,8 +10,8 @@ import type { HardState, LogIndex, SnapshotMetadata, Term } from "../../raft/ind
 import type {
   Applied,
   HashReport,
+  ProposalResult,
   Recovered,
-  SettledCommand,
   SnapshotPurpose,
   StateSummary,
   StorageExcess,
@@ -24,10 +24,10 @@ import type { EntryBlock } from "../log/entry-block.ts";
  */
 const COLUMNS = 5;
 
-export function packSettled(settled: readonly SettledCommand[]): Float64Array<ArrayBuffer> {
-  const packed = new Float64Array(settled.length * COLUMNS);
+export function packResults(proposalResults: readonly ProposalResult[]): Float64Array<ArrayBuffer> {
+  const packed = new Float64Array(proposalResults.length * COLUMNS);
   let at = 0;
-  for (const { sequence, result } of settled) {
+  for (const { sequence, result } of proposalResults) {
     const [type, revision, first, second] = toNumbers(result);
     packed[at] = sequence;
     packed[at + 1] = type;
@@ -39,16 +39,16 @@ export function packSettled(settled: readonly SettledCommand[]): Float64Array<Ar
   return packed;
 }
 
-export function unpackSettled(packed: Float64Array): SettledCommand[] {
-  const settled: SettledCommand[] = [];
+export function unpackResults(packed: Float64Array): ProposalResult[] {
+  const proposalResults: ProposalResult[] = [];
   for (let at = 0; at < packed.length; at += COLUMNS) {
     const [sequence = 0, type = -1, revision = -1, first = 0, second = 0] = packed.subarray(
       at,
       at + COLUMNS,
     );
-    settled.push({ sequence, result: fromNumbers([type, revision, first, second]) });
+    proposalResults.push({ sequence, result: fromNumbers([type, revision, first, second]) });
   }
-  return settled;
+  return proposalResults;
 }
 
 export type WriterRequest =
@@ -110,7 +110,7 @@ export type WriterResponse =
       readonly entries: number;
       readonly summary: StateSummary;
       /** See `packResults`. */
-      readonly settled: Float64Array<ArrayBuffer>;
+      readonly proposalResults: Float64Array<ArrayBuffer>;
       readonly leases: Applied["leases"];
       readonly divergence: Applied["divergence"];
       readonly usage: StorageGauges["usage"];

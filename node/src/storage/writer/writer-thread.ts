@@ -51,7 +51,7 @@ function ownedResponse(message: WriterResponse): WriterResponse {
 function buffersOf(message: WriterResponse): Transferable[] {
   switch (message.type) {
     case "applied":
-      return [message.settled.buffer];
+      return [message.proposalResults.buffer];
     case "entries":
       return toTransfer(message.blocks.map(({ bytes }) => bytes));
     case "chunk":

@@ -10,7 +10,7 @@ import type { LogIndex } from "../../raft/index.ts";
 import type { StorageExcess } from "../../replica/index.ts";
 import type { LogAndState } from "../log-and-state.ts";
 import type { SingleRequest, StateAccess, WriterRequest, WriterResponse } from "./messages.ts";
-import { packSettled } from "./messages.ts";
+import { packResults } from "./messages.ts";
 
 type Append = Extract<WriterRequest, { readonly type: "append" }>;
 type Apply = Extract<WriterRequest, { readonly type: "apply" }>;
@@ -170,13 +170,13 @@ export class Writer {
   #apply(index: LogIndex, requests: number): void {
     const start = this.#ports.monotonicMs();
     const before = this.#data.state.summary.appliedIndex;
-    const { summary, settled, leases, divergence } = this.#data.apply(index);
+    const { summary, proposalResults, leases, divergence } = this.#data.apply(index);
     this.#ports.respond({
       type: "applied",
       requests,
       entries: summary.appliedIndex - before,
       summary,
-      settled: packSettled(settled),
+      proposalResults: packResults(proposalResults),
       leases,
       divergence,
       usage: this.#usage,
@@ -278,7 +278,7 @@ export class Writer {
   /** Only if there is work, because an extra event loop iteration slows down a single write. */
   #scheduleIdle(): void {
     if (this.#isIdleScheduled || this.#isStopped || this.#isBusy) return;
-    if (!this.#data.hasChores && !this.#areGaugesDue()) return;
+    if (!this.#data.hasBackgroundWork && !this.#areGaugesDue()) return;
     this.#isIdleScheduled = true;
     this.#ports.defer(() => {
       this.#isIdleScheduled = false;
@@ -310,7 +310,7 @@ export class Writer {
     const isIdle = this.#queue.length === 0 && this.#syncing === null;
     if (isIdle || nowMs - this.#removedAtMs >= REMOVE_EVERY_MS) {
       this.#removedAtMs = nowMs;
-      this.#data.doChores();
+      this.#data.runBackgroundStep();
     }
     if (this.#areGaugesDue()) this.#respondToGauges(nowMs);
     if (isIdle) this.#scheduleIdle();
