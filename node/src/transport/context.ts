@@ -1,7 +1,6 @@
 /**
- * What the parts of one transport share: its options, the counters per peer, the count of
- * rejections, and how a proved socket becomes a connection. Keeps track of every socket, so that
- * closing the transport leaves none behind.
+ * The state that the parts of one transport share: its options and counters. It dials peers, turns
+ * authenticated sockets into connections, and tracks every socket so that none outlives `close`.
  */
 import { once } from "node:events";
 import type { Socket } from "node:net";
@@ -23,11 +22,11 @@ import {
   type ProvedSocket,
   type RejectedSocket,
 } from "./connection/handshake-socket.ts";
-import { SecureSockets } from "./connection/secure-sockets.ts";
+import { SecureSockets } from "./connection/tls.ts";
 import type { TransportOptions } from "./options.ts";
 import { newPeerCounters, type PeerCounters } from "./stats.ts";
 
-/** Rejections told in the log between two beats; a flood is only counted. */
+/** Rejections that are logged per ping interval. Further ones are only counted. */
 const REJECTIONS_LOGGED_PER_BEAT = 8;
 
 export class TransportContext {
@@ -54,7 +53,7 @@ export class TransportContext {
     this.secure = new SecureSockets(options.certificate, options.lookup);
   }
 
-  /** With the secrets of now. */
+  /** Returns the credentials with the current secrets. */
   handshake(): Credentials {
     const { secrets, clusterId, self, incarnation } = this.options;
     return { clusterId, self, incarnation, secrets: secrets() };
@@ -139,7 +138,7 @@ export class TransportContext {
     this.handlers?.onMessage(peer, message);
   }
 
-  /** @param repeated counted, but not told again. */
+  /** @param repeated it was logged before, so it's only counted */
   countRejection(rejection: RejectedSocket, fields: object, repeated: boolean = false): void {
     const { reason, detail } = rejection;
     this.rejections.set(reason, (this.rejections.get(reason) ?? 0) + 1);

@@ -1,4 +1,7 @@
-// Exports of the transport layer: everything other layers may use of it is exported here by name.
+/**
+ * The peer transport: Raft messages, snapshots and queries between members, over TCP with mutual
+ * TLS. It corresponds to etcd's rafthttp.
+ */
 
 export { SECRET_BYTES_MIN } from "./connection/handshake.ts";
 export {

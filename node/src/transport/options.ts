@@ -1,6 +1,6 @@
 /**
- * What a transport is made from: its identity, its limits, and the world it may touch (names,
- * timers, chance, a log), so that tests drive time themselves.
+ * The transport's options: its identity, its limits and its dependencies. DNS, timers and
+ * randomness are injected, so that tests control them.
  */
 import type { AddressInfo, LookupFunction, Server } from "node:net";
 import type { ClusterId, Incarnation, NodeId } from "../raft/index.ts";
@@ -40,16 +40,16 @@ export interface TransportLimits {
   readonly urgentRetryMsMax: number;
   /** Shortest pause between attempts to replace a connection whose certificates expire. */
   readonly renewalMsMin: number;
-  /** Each connection is probed this often; the response gives the round trip. */
+  /** How often each connection is pinged, which also measures the round-trip time. */
   readonly pingMs: number;
-  /** A connection without a byte received or taken for so long is dead. */
+  /** A connection is closed after this long without receiving a byte. */
   readonly silenceMsMax: number;
   /**
    * When a peer dials again, it may have restarted elsewhere: the connection to it must respond
    * within this time.
    */
   readonly probeMsMax: number;
-  /** A removed member is still told what it was sent (its removal), then its connections close. */
+  /** How long a removed member's connections stay open, so that it learns of its removal. */
   readonly removedLingerMs: number;
   /** Largest chunk of a snapshot. */
   readonly snapshotChunkBytesMax: number;
@@ -59,7 +59,9 @@ export interface TransportLimits {
   readonly snapshotsSentMax: number;
   /** Snapshots being received at one time; a newer leader's arrives beside the one it replaces. */
   readonly snapshotsReceivedMax: number;
-  /** A snapshot that made no progress for so long, its installation included, is given up. */
+  /**
+   * A snapshot transfer, including its installation, is aborted after this long without progress.
+   */
   readonly snapshotStallMsMax: number;
   /** Largest query, without the frame's header. */
   readonly queryBytesMax: number;
@@ -71,6 +73,7 @@ export interface TransportLimits {
   readonly queryMsMax: number;
 }
 
+/** The limits of a node, before its settings are applied. */
 export const defaultTransportLimits: TransportLimits = {
   // Twice `raft.appendBytesMax` and the largest `limits.bodyBytesMax` fit.
   frameBytesMax: 512 * 1024 * 1024,
@@ -115,12 +118,13 @@ export interface TransportLog {
   warn(fields: object, message: string): void;
 }
 
+/** A TCP address. An IPv6 host has no brackets. */
 export interface HostPort {
   readonly host: string;
   readonly port: number;
 }
 
-/** Whom this node's certificate names, and the CAs of the other nodes' certificates. */
+/** This node's certificate and key, and the CAs of its peers' certificates (PEM). */
 export interface PeerCertificate {
   readonly cert: string;
   readonly key: Buffer;
@@ -129,7 +133,7 @@ export interface PeerCertificate {
   readonly name: PeerName;
 }
 
-/** The certificate in use; another object after each change. */
+/** Provides the current certificate. It returns a new object after each change. */
 export interface CertificateSource {
   current(): PeerCertificate;
 }
@@ -144,7 +148,7 @@ export interface TransportOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
   readonly incarnation: Incarnation;
-  /** Port 0: any free one, told by `listen`. */
+  /** With port 0, `listen` picks a free port and returns it. */
   readonly listen: HostPort;
   /**
    * The cluster's shared secrets, each at least 32 bytes, asked for at each handshake. Two during a
@@ -161,7 +165,7 @@ export interface TransportOptions {
   readonly lookup?: LookupFunction;
 }
 
-/** Reads `host:port` or `[v6]:port`; null when it is neither. */
+/** Parses `host:port` or `[v6]:port`. Returns null for anything else. */
 export function parseAddress(address: string): HostPort | null {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^:[\]\s]+)):(\d{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];

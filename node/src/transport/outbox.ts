@@ -1,7 +1,7 @@
 /**
- * Messages on their way to one peer: straight to the connection while it has room, else into a
- * queue bounded by count and bytes. Full, or no connection in sight: dropped and counted, because
- * Raft repeats what matters and a blocked loop would stop everything.
+ * The outbound messages for one peer. They go straight to the connection while it's writable, and
+ * otherwise into a queue that is bounded by count and bytes. If the queue is full or no connection
+ * is being made, messages are dropped and counted: Raft retries, and must never block on a peer.
  */
 import type { NodeId } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
@@ -43,14 +43,14 @@ export class Outbox {
     return this.#queueBytes;
   }
 
-  /** Less than half full: the next message has room, however large it is. */
-  get hasRoom(): boolean {
+  /** The queue is less than half full, so the next message fits. */
+  get hasCapacity(): boolean {
     const { queueMessagesMax, queueBytesMax } = this.#options.limits;
     return this.queueMessages * 2 < queueMessagesMax && this.#queueBytes * 2 < queueBytesMax;
   }
 
   send(message: PeerMessage): void {
-    if (this.#connection !== null && this.queueMessages === 0 && this.#connection.room) {
+    if (this.#connection !== null && this.queueMessages === 0 && this.#connection.isWritable) {
       this.#transmit(this.#connection, message);
     } else if (this.#connection !== null || this.#holding) {
       this.#enqueue(message);
@@ -81,11 +81,11 @@ export class Outbox {
     this.#queueBytes = 0;
   }
 
-  /** Moves waiting messages to the connection as far as it has room. */
+  /** Moves waiting messages to the connection while it's writable. */
   flush(): void {
     const connection = this.#connection;
     if (connection === null) return;
-    while (connection.room) {
+    while (connection.isWritable) {
       const next = this.#queue[this.#head];
       if (next === undefined) break;
       this.#head += 1;
@@ -108,7 +108,7 @@ export class Outbox {
     this.#queueBytes += bytes;
   }
 
-  /** Lets go of sent messages, in steps so that it costs a constant per message. */
+  /** Drops sent messages from the array, in amortized constant time. */
   #trim(): void {
     if (this.#head * 2 < this.#queue.length) return;
     this.#queue = this.#queue.slice(this.#head);

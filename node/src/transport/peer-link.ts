@@ -1,7 +1,7 @@
 /**
- * This node's own connection to one peer: dialled, kept, and dialled again with exponential
- * back-off and jitter for as long as the peer is a member. Messages to the peer leave here; urgent
- * ones over a second connection that accompanies it.
+ * This node's outbound connection to one peer. It reconnects with exponential backoff and jitter
+ * for as long as the peer is a member, and replaces the connection before its certificates expire.
+ * Urgent messages use a second connection (urgent-link.ts).
  */
 import type { Incarnation, NodeId } from "../raft/index.ts";
 import type { PeerMessage } from "../replica/index.ts";
@@ -12,7 +12,7 @@ import type {
   ProvedSocket,
   RejectedSocket,
 } from "./connection/handshake-socket.ts";
-import { LinkRenewal } from "./link-renewal.ts";
+import type { Secured } from "./connection/tls.ts";
 import {
   type HostPort,
   parseAddress,
@@ -23,6 +23,70 @@ import {
 import { Outbox } from "./outbox.ts";
 import type { PeerCounters } from "./stats.ts";
 import { isUrgent, UrgentLink } from "./urgent-link.ts";
+
+interface LinkRenewalOptions {
+  /** The certificates of the connection. */
+  readonly secured: Secured;
+  readonly limits: TransportLimits;
+  readonly runtime: Pick<TransportRuntime, "wallMs">;
+  /** Starts one attempt; the returned function gives it up (its outcome still comes). */
+  attempt(done: (outcome: HandshakeOutcome) => void): () => void;
+  /** A newer connection would be better. */
+  renew(): void;
+  /** `repeated`: it's not the first time. */
+  rejected(rejection: RejectedSocket, repeated: boolean): void;
+}
+
+/**
+ * Decides when to replace a connection whose certificates will expire. A trial first shows that a
+ * new connection can be made, and that it would use another certificate. So whatever is wrong with
+ * new files, the connection in use stays.
+ */
+class LinkRenewal {
+  readonly #options: LinkRenewalOptions;
+  /** In milliseconds since 1970, as certificates have it. */
+  #dueMs: number;
+  #cancel: (() => void) | null = null;
+  #isFailing = false;
+  #isClosed = false;
+
+  constructor(options: LinkRenewalOptions) {
+    this.#options = options;
+    this.#dueMs = this.#halfLife(options.secured.expiresMs);
+  }
+
+  beat(): void {
+    if (this.#cancel !== null || this.#options.runtime.wallMs() < this.#dueMs) return;
+    this.#cancel = this.#options.attempt((outcome) => this.#settle(outcome));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancel?.();
+  }
+
+  #settle(outcome: HandshakeOutcome): void {
+    const { secured, renew, rejected } = this.#options;
+    this.#cancel = null;
+    if (outcome.type === "proved") outcome.socket.destroy();
+    if (this.#isClosed) return;
+    if (outcome.type === "rejected") {
+      this.#dueMs = this.#halfLife(secured.expiresMs);
+      rejected(outcome, this.#isFailing);
+      this.#isFailing = true;
+      return;
+    }
+    this.#dueMs = this.#halfLife(outcome.secured.expiresMs);
+    this.#isFailing = false;
+    if (outcome.secured.fingerprints !== secured.fingerprints) renew();
+  }
+
+  /** Returns when half of the certificates' remaining lifetime will have passed. */
+  #halfLife(expiresMs: number): number {
+    const nowMs = this.#options.runtime.wallMs();
+    return nowMs + Math.max(this.#options.limits.renewalMsMin, (expiresMs - nowMs) / 2);
+  }
+}
 
 export interface LinkTarget {
   readonly address: HostPort;
@@ -107,7 +171,7 @@ export class PeerLink {
     return this.#state.type === "connected" && this.#state.urgent.connected;
   }
 
-  get outbox(): Pick<Outbox, "queueMessages" | "queueBytes" | "hasRoom"> {
+  get outbox(): Pick<Outbox, "queueMessages" | "queueBytes" | "hasCapacity"> {
     return this.#outbox;
   }
 
@@ -119,7 +183,8 @@ export class PeerLink {
 
   /**
    * Dials now unless a connection is being made. For a new peer, and when the peer has just dialled
-   * this node: if a connection to it is up, that may lead to its former life, and must respond.
+   * this node: if a connection to it is up, it may lead to the peer's previous process, so it's
+   * probed.
    */
   wake(): void {
     if (this.#state.type === "connected") {
@@ -179,7 +244,7 @@ export class PeerLink {
     this.#options.log.info({ peer: this.#options.peer, reason }, "lost the connection to a peer");
     if (state.type === "connected") {
       state.urgent.close(reason);
-      // A connection that lasted shows that the peer is well: dial again soon.
+      // A connection that lasted shows that the peer is healthy, so reset the backoff.
       const lasted = this.#options.runtime.monotonicMs() - state.sinceMs;
       if (lasted >= this.#options.limits.reconnectMsMax) this.#attempts = 0;
     }
@@ -264,7 +329,7 @@ export class PeerLink {
   /** What was sent arrives before the connection ends; what comes meanwhile waits for the next. */
   #renew(): void {
     if (this.#state.type !== "connected" || !this.connected) return;
-    this.#options.log.info({ peer: this.#options.peer }, "replaces the connection to a peer");
+    this.#options.log.info({ peer: this.#options.peer }, "replacing the connection to a peer");
     this.#isRenewing = true;
     this.#state.connection.end("another certificate is in use");
   }

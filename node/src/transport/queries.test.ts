@@ -110,11 +110,11 @@ test("closing the transport ends its queries and their timers", async (t) => {
     return never();
   };
   const [a, b] = await startPair(t, { onQuery });
-  const connected = assert.rejects(a.transport.query(b.id, QUERY, 1_000), /closing/);
+  const connected = assert.rejects(a.transport.query(b.id, QUERY, 1_000), /shutting down/);
   await until(() => hasArrived, "the query arrives");
-  const dialling = assert.rejects(a.transport.query(b.id, QUERY, 1_000), /closing/);
+  const dialling = assert.rejects(a.transport.query(b.id, QUERY, 1_000), /shutting down/);
   await a.transport.close();
   await Promise.all([connected, dialling]);
   assert.equal(a.runtime.timers, 0);
-  await assert.rejects(a.transport.query(b.id, QUERY, 1_000), /closing/);
+  await assert.rejects(a.transport.query(b.id, QUERY, 1_000), /shutting down/);
 });

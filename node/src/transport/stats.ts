@@ -1,6 +1,5 @@
 /**
- * Stats of the transport, counted where things happen and pulled by the metrics. Counters only
- * grow while their peer is known.
+ * The transport's counters, which the metrics read. A peer's counters exist while it's known.
  */
 import type { NodeId } from "../raft/index.ts";
 import type { RejectionReason } from "./connection/handshake.ts";
@@ -31,6 +30,7 @@ export interface PeerStats {
   readonly snapshotBytesReceived: number;
 }
 
+/** A snapshot of the counters. Totals are since the transport started. */
 export interface TransportStats {
   readonly peers: readonly PeerStats[];
   /** Connections rejected before their first frame, by reason; on both sides of the handshake. */

@@ -74,7 +74,7 @@ test("a peer that restarts on its port is connected again after the back-off", a
   a.transport.setPeers([b.member()]);
   await until(() => isConnected(a, 2), "first connection");
   await b.transport.close();
-  await until(() => a.unreachable.length === 1, "the break is told");
+  await until(() => a.unreachable.length === 1, "the break is reported");
   assert.equal(isConnected(a, 2), false);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   assert.equal(a.transport.stats().peers[0]?.messagesDropped, 1);
@@ -82,7 +82,11 @@ test("a peer that restarts on its port is connected again after the back-off", a
     a.runtime.advance(2_000);
     await turns();
   }
-  assert.deepEqual(a.unreachable, [b.id], "one break is told once, however often dialling fails");
+  assert.deepEqual(
+    a.unreachable,
+    [b.id],
+    "one break is reported once, however often dialling fails",
+  );
   const again = await startPeer(t, 2, { port: b.port });
   await until(() => {
     a.runtime.advance(100);
@@ -164,7 +168,7 @@ test("a connection to a peer's former life is found dead once the peer dials aga
   await until(() => a.unreachable.length === 1, "found dead");
 });
 
-test("a peer that dials again and answers on the old connection keeps it", async (t) => {
+test("a peer that dials again and responds on the old connection keeps it", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
@@ -200,14 +204,14 @@ test("a message larger than the whole queue waits in it alone instead of being l
   const a = await startPeer(t, 1, { limits: { queueBytesMax: 100_000, socketBytesMax: 1 } });
   const b = await startPeer(t, 2);
   await connectAll(a, b);
-  // The socket takes the first. Behind the second, nothing has room.
+  // The socket takes the first. Behind the second, nothing fits.
   for (const size of [200_000, 300_000, 10]) a.transport.send(b.id, append(1, 2, [size]));
   await until(() => b.received.length === 2, "two arrive");
   assert.deepEqual(b.received.map(entrySizes), [[200_000], [300_000]]);
   assert.equal(a.transport.stats().peers[0]?.messagesDropped, 1);
 });
 
-test("a peer counts as reached only while its queue has room", async (t) => {
+test("a peer counts as reached only while its queue isn't full", async (t) => {
   const a = await startPeer(t, 1, { limits: { queueBytesMax: 100_000, socketBytesMax: 1 } });
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -218,7 +222,7 @@ test("a peer counts as reached only while its queue has room", async (t) => {
   assert.equal(a.transport.stats().peers[0]?.messagesDropped, 0);
 });
 
-test("a message larger than a frame is dropped and told", async (t) => {
+test("a message larger than a frame is dropped and reported", async (t) => {
   const limits = { frameBytesMax: 10_000 };
   const a = await startPeer(t, 1, { limits });
   const b = await startPeer(t, 2, { limits });
@@ -245,7 +249,7 @@ test("a silent connection is found dead and made again", async (t) => {
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
   await until(() => isConnected(a, 2), "connected");
-  // b answers pings: the round trip is known and the connection stays for as long as it does.
+  // b responds pings: the round trip is known and the connection stays for as long as it does.
   for (let second = 0; second < 10; second += 1) {
     a.runtime.advance(1_000);
     b.runtime.advance(1_000);
@@ -255,7 +259,7 @@ test("a silent connection is found dead and made again", async (t) => {
   assert.ok(a.transport.stats().peers[0]?.roundTripMs !== null);
   // Now time passes for a in steps while nothing comes back: b's process never gets a turn.
   for (let beat = 0; beat < 6; beat += 1) a.runtime.advance(1_000);
-  await until(() => a.unreachable.length === 1, "the break is told");
+  await until(() => a.unreachable.length === 1, "the break is reported");
 });
 
 test("after a pause of this very process connections are not judged dead", async (t) => {
@@ -270,7 +274,7 @@ test("after a pause of this very process connections are not judged dead", async
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a node that knows no members responds on the connection of whoever dialled it", async (t) => {
+test("a node that knows no members responds on the connection of the peer that dialled it", async (t) => {
   const leader = await startPeer(t, 1);
   const joining = await startPeer(t, 2);
   leader.transport.setPeers([joining.member()]);
@@ -307,7 +311,7 @@ test("a removed member still gets what it was sent, then its connections close",
   a.runtime.advance(2_000);
   await until(() => b.unreachable.length === 1, "both connections are closed");
   assert.equal(a.transport.stats().peers.length, 0);
-  assert.deepEqual(a.unreachable, [], "nobody is told that a non-member is unreachable");
+  assert.deepEqual(a.unreachable, [], "nobody is notified that a non-member is unreachable");
 });
 
 test("a member that moves is followed to its new address", async (t) => {
@@ -338,7 +342,7 @@ test("a second connection of the same peer replaces the first", async (t) => {
   assert.equal(isConnected(second, 1), true);
 });
 
-test("an address that is none is told and tried again, never thrown", async (t) => {
+test("an invalid address is reported and tried again, never thrown", async (t) => {
   const a = await startPeer(t, 1);
   a.transport.setPeers([{ ...memberAt(2, 1), peerAddress: "nowhere" }]);
   await until(() => a.unreachable.length === 1, "unreachable");

@@ -1,15 +1,15 @@
 /**
- * The Transport port over TCP with mutual TLS: a listener, one dialled link per member, and
- * snapshots beside them. Sending never blocks the caller and never fails; what cannot be sent is
- * dropped and counted. Everything it starts ends with `close`.
+ * Implements the Transport port over TCP with mutual TLS. It has a listener, one outbound link per
+ * member, and a separate connection for each snapshot and query. Sending a message never blocks or
+ * fails: a message that can't be sent is dropped and counted.
  */
 import type { Member, NodeId } from "../raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../replica/index.ts";
-import { Acceptor } from "./connection/acceptor.ts";
 import type { Connection } from "./connection/connection.ts";
 import type { RejectionReason } from "./connection/handshake.ts";
 import type { ProvedSocket } from "./connection/handshake-socket.ts";
 import { InboundConnections } from "./connection/inbound-connections.ts";
+import { PeerListener } from "./connection/listener.ts";
 import { TransportContext } from "./context.ts";
 import type { TransportOptions } from "./options.ts";
 import { PeerLink } from "./peer-link.ts";
@@ -18,15 +18,16 @@ import { SnapshotStreams } from "./snapshot/streams.ts";
 import type { PeerStats, TransportStats } from "./stats.ts";
 import { isUrgent, type UrgentLink } from "./urgent-link.ts";
 
+/** See the `Transport` port for the contract of its methods. Call `listen`, then `start`. */
 export class TcpTransport implements Transport {
   readonly #options: TransportOptions;
   readonly #context: TransportContext;
-  readonly #acceptor: Acceptor;
+  readonly #listener: PeerListener;
   readonly #inbound: InboundConnections;
   readonly #snapshots: SnapshotStreams;
   readonly #queries: Queries;
   readonly #links = new Map<NodeId, PeerLink>();
-  /** Removed members until their connections are closed, with how to call that off. */
+  /** Removed members until their connections are closed. `cancel` stops that timer. */
   readonly #leaving = new Map<NodeId, { readonly link: PeerLink; readonly cancel: () => void }>();
   readonly #cancelBeat: () => void;
   #unroutable = 0;
@@ -43,7 +44,7 @@ export class TcpTransport implements Transport {
       isMember: (peer) => this.#links.has(peer),
       heardFrom: (peer) => this.#links.get(peer)?.wake(),
     });
-    this.#acceptor = new Acceptor({
+    this.#listener = new PeerListener({
       secure: this.#context.secure,
       handshake: () => this.#context.handshake(),
       limits: options.limits,
@@ -53,14 +54,15 @@ export class TcpTransport implements Transport {
       adopt: (proved) => this.#adopt(proved),
       rejected: (rejection, remoteAddress) =>
         this.#context.countRejection(rejection, { remoteAddress }),
-      failed: (error) => options.log.warn({ error: error.message }, "a peer could not be accepted"),
+      failed: (error) =>
+        options.log.warn({ error: error.message }, "couldn't accept a peer connection"),
     });
     this.#cancelBeat = options.runtime.every(options.limits.pingMs, () => this.#beat());
   }
 
   /** @returns the port. @throws Error naming the address when it cannot be listened on. */
   listen(): Promise<number> {
-    return this.#acceptor.listen(this.#options.listen);
+    return this.#listener.listen(this.#options.listen);
   }
 
   start(handlers: TransportHandlers): void {
@@ -79,10 +81,10 @@ export class TcpTransport implements Transport {
     this.#assertAddressed(to, message);
     const link = this.#links.get(to) ?? this.#leaving.get(to)?.link;
     // While a connection gives way to another one, messages wait for that: the peer's own may end
-    // at the same moment. Urgent ones may be lost, but not wait.
+    // at the same moment. Urgent messages may be lost, but must not wait.
     const isWaiting = link?.renewing === true && !isUrgent(message);
-    // A joining node responds to its leader on the leader's own connection until its log tells
-    // where the leader is.
+    // A joining node responds to its leader on the leader's own connection until it has the
+    // leader's address from the log.
     if (link?.connected !== true && !isWaiting && this.#inbound.send(to, message)) return;
     if (link === undefined) this.#unroutable += 1;
     else link.send(message);
@@ -91,7 +93,7 @@ export class TcpTransport implements Transport {
   reaches(peer: NodeId): boolean {
     const link = this.#links.get(peer) ?? this.#leaving.get(peer)?.link;
     if (link === undefined) return this.#inbound.has(peer);
-    return link.connected || link.renewing ? link.outbox.hasRoom : this.#inbound.has(peer);
+    return link.connected || link.renewing ? link.outbox.hasCapacity : this.#inbound.has(peer);
   }
 
   sendSnapshot(...[to, term, source, done]: Parameters<Transport["sendSnapshot"]>): void {
@@ -105,7 +107,7 @@ export class TcpTransport implements Transport {
    * @throws Error whose message says in one line why there's no response
    */
   async query(to: NodeId, query: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    if (this.#closed) throw new Error("this node is closing");
+    if (this.#closed) throw new Error("this node is shutting down");
     const member = this.#links.get(to);
     if (member === undefined) throw new Error("it's no longer a member");
     return await this.#queries.send([to, member], query, timeoutMs);
@@ -117,26 +119,26 @@ export class TcpTransport implements Transport {
       rejected: new Map(this.#context.rejections),
       protocolErrors: this.#context.protocolErrors,
       messagesUnroutable: this.#unroutable,
-      pendingHandshakes: this.#acceptor.pendingHandshakes,
+      pendingHandshakes: this.#listener.pendingHandshakes,
       inboundConnections: this.#inbound.size,
       snapshotsSending: this.#snapshots.sending,
       snapshotsReceiving: this.#snapshots.receiving,
     };
   }
 
-  /** Ends every timer and socket; snapshots on their way are told as not delivered. */
+  /** Closes every timer and socket. Snapshots in transit are reported as not delivered. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     this.#cancelBeat();
     for (const { link, cancel } of this.#leaving.values()) {
       cancel();
-      link.close("this node is closing");
+      link.close("this node is shutting down");
     }
-    for (const link of this.#links.values()) link.close("this node is closing");
-    this.#snapshots.closeAll("this node is closing");
-    this.#queries.close(null, "this node is closing");
-    const listenerClosed = this.#acceptor.close();
+    for (const link of this.#links.values()) link.close("this node is shutting down");
+    this.#snapshots.closeAll("this node is shutting down");
+    this.#queries.close(null, "this node is shutting down");
+    const listenerClosed = this.#listener.close();
     await this.#context.destroySockets();
     await listenerClosed;
   }
@@ -195,7 +197,7 @@ export class TcpTransport implements Transport {
     });
   }
 
-  /** What was sent to a removed member, its removal above all, still gets its time to arrive. */
+  /** Keeps the connections open for a while, so that the member learns of its removal. */
   #remove(peer: NodeId, link: PeerLink): void {
     this.#links.delete(peer);
     link.retire();

@@ -120,8 +120,8 @@ test("a peer that rejects the second connection gets everything on the first", a
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");
   assert.deepEqual(a.unreachable, []);
-  const told = a.logs.filter((line) => line.includes("rejected"));
-  assert.equal(told.length, 1, "told once");
+  const logged = a.logs.filter((line) => line.includes("rejected"));
+  assert.equal(logged.length, 1, "reported once");
 });
 
 test("the second connection ends with the first, and comes back with it", async (t) => {
@@ -189,7 +189,7 @@ test("a connection isn't considered dead while a response waits to be read", asy
   await turns(100);
   b.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().inboundConnections === 1, "b dials too");
-  // In this turn, b reads the probe and answers.
+  // In this turn, b reads the probe and responds.
   await turns(1);
   a.runtime.advance(500);
   await turns(100);

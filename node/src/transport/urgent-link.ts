@@ -1,7 +1,7 @@
 /**
  * The second connection to a peer, for messages that must not wait behind large ones. On a slow
  * link, a follower would hear no heartbeat while entries are on their way, and depose a leader that
- * is well. It accompanies the connection for all other messages and ends with it. While it's
+ * is healthy. It accompanies the connection for all other messages and ends with it. While it's
  * being established, urgent messages use the first connection.
  */
 import type { PeerMessage } from "../replica/index.ts";

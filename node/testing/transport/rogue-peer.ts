@@ -15,7 +15,7 @@ import {
   type HandshakeOutcome,
   type ProvedSocket,
 } from "../../src/transport/connection/handshake-socket.ts";
-import { SecureSockets } from "../../src/transport/connection/secure-sockets.ts";
+import { SecureSockets } from "../../src/transport/connection/tls.ts";
 import { boundPort } from "../../src/transport/options.ts";
 import {
   CLUSTER,

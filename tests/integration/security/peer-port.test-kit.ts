@@ -36,7 +36,7 @@ import {
   type DialTarget,
   type Purpose,
 } from "../../../node/src/transport/connection/handshake.ts";
-import { bindingOf } from "../../../node/src/transport/connection/secure-sockets.ts";
+import { bindingOf } from "../../../node/src/transport/connection/tls.ts";
 import { defaultTransportLimits } from "../../../node/src/transport/index.ts";
 import { peerUri } from "../harness/peer-certificates.test-kit.ts";
 import type { Target } from "./target.test-kit.ts";

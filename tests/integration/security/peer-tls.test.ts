@@ -19,7 +19,7 @@ import {
   dial,
   type HandshakeOutcome,
 } from "../../../node/src/transport/connection/handshake-socket.ts";
-import { SecureSockets } from "../../../node/src/transport/connection/secure-sockets.ts";
+import { SecureSockets } from "../../../node/src/transport/connection/tls.ts";
 import { boundPort, type HostPort, parseAddress } from "../../../node/src/transport/options.ts";
 import { peerUri } from "../harness/peer-certificates.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";

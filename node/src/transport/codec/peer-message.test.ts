@@ -57,7 +57,7 @@ test("every prefix of a message, and a message with a byte more, is rejected", (
   }
 });
 
-test("what a newer program adds to its announcement is ignored", () => {
+test("what a newer version adds to its announcement is ignored", () => {
   const announcement = { featureVersion: 9, activeKey: null, olderKeys: ["k1"] };
   const bytes = encode({ type: "announcement", announcement });
   const added = Buffer.concat([bytes.subarray(0, -4), Buffer.of(0, 0, 0, 2, 7, 7)]);

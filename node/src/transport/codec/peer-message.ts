@@ -1,5 +1,5 @@
 /**
- * Everything that peers say to each other (ports.ts, PeerMessage) as the body of one frame. The
+ * Encodes a PeerMessage as the body of one frame. The
  * type is the frame's type byte; a decoder reads its body to the last byte or rejects it.
  */
 import { ByteReader, type ByteWriter } from "../../codec/index.ts";
@@ -67,7 +67,7 @@ const PROPOSAL_HEADER_BYTES = 20;
 /** A lease and what is asked about it. */
 const ASK_BYTES = 9;
 
-/** Bytes that a message takes in a queue: its data and a little more, told without encoding it. */
+/** Estimates the bytes that a message takes in a queue, without encoding it. */
 export function queuedBytes(message: PeerMessage): number {
   let bytes = 128;
   if (message.type === "raft" && message.message.type === "appendEntries") {
@@ -206,8 +206,8 @@ function readBody(
 }
 
 /**
- * Programs of different versions exchange it before they know of each other: its fields never
- * change. What a newer program adds goes into the bytes at the end, which older ones ignore.
+ * Nodes exchange it before they know each other's version, so its fields never
+ * change. What a newer version adds goes into the bytes at the end, which older ones ignore.
  */
 function writeAnnouncement(writer: ByteWriter, announcement: Announcement): void {
   writer.u32(announcement.featureVersion);

@@ -187,7 +187,7 @@ function readEntry(reader: ByteReader): Entry {
     type: entryTypes.decode(reader.u8()),
     data: reader.bytes(),
   };
-  // The core puts it in force at once.
+  // Raft applies a configuration as soon as it's appended.
   if (entry.type === "configuration") decodeConfiguration(entry.data);
   return entry;
 }

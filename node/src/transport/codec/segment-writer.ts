@@ -18,7 +18,7 @@ export class SegmentWriter {
     return this.#fields;
   }
 
-  /** Makes room for data items at once, each with so many bytes of fields: spares growing. */
+  /** Allocates space for all items, each with `fieldBytes` of fields, to avoid regrowing. */
   expect(items: readonly { readonly data: Uint8Array }[], fieldBytes: number): this {
     let bytes = this.#fields.length + items.length * fieldBytes;
     for (const { data } of items) if (data.length <= INLINE_BYTES_MAX) bytes += data.length;

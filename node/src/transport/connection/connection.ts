@@ -1,6 +1,6 @@
 /**
- * One proved connection: frames out in as few writes as possible, frames in, pings, and the verdict
- * that the other side is gone. It knows nothing of messages; whoever made it gives frames meaning.
+ * One authenticated connection. It writes and reads frames, sends pings, and detects a dead peer.
+ * Its owner interprets the frames.
  */
 import type { Socket } from "node:net";
 import { ByteReader, DecodeError } from "../../codec/index.ts";
@@ -15,12 +15,87 @@ import {
   type FrameType,
   type Route,
 } from "./frame.ts";
-import { Output } from "./output.ts";
+
+/** A write is encrypted as a whole before its first byte leaves, and so held once more. */
+const PIECE_BYTES_MAX = 256 * 1024;
+
+/** Coalesces the frames of one tick into one write, and splits large frames into several. */
+class Output {
+  readonly #socket: Socket;
+  readonly #onWritten: () => void;
+  #segments: Uint8Array[] = [];
+  /** The first that is not written yet. */
+  #head = 0;
+  #bytes = 0;
+  #isBusy = false;
+  #isEnding = false;
+
+  /** @param onWritten called whenever bytes have left */
+  constructor(socket: Socket, onWritten: () => void) {
+    this.#socket = socket;
+    this.#onWritten = onWritten;
+  }
+
+  /** Bytes that the system has not taken yet. */
+  get waitingBytes(): number {
+    return this.#bytes + this.#socket.writableLength;
+  }
+
+  write(segments: readonly Uint8Array[]): void {
+    for (const segment of segments) {
+      this.#segments.push(segment);
+      this.#bytes += segment.length;
+    }
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    queueMicrotask(() => this.#writePiece());
+  }
+
+  /** Sends what was written, then ends this side of the connection. */
+  end(): void {
+    this.#isEnding = true;
+    if (!this.#isBusy) this.#socket.end();
+  }
+
+  #writePiece(): void {
+    const piece = this.#takePiece();
+    this.#socket.write(piece, (error) => {
+      if (error != null) return;
+      this.#isBusy = this.#bytes > 0;
+      if (this.#isBusy) this.#writePiece();
+      else if (this.#isEnding) this.#socket.end();
+      this.#onWritten();
+    });
+  }
+
+  #takePiece(): Uint8Array {
+    const parts: Uint8Array[] = [];
+    let missing = PIECE_BYTES_MAX;
+    for (; missing > 0; this.#head += 1) {
+      const next = this.#segments[this.#head];
+      if (next === undefined) break;
+      const part = next.subarray(0, missing);
+      parts.push(part);
+      missing -= part.length;
+      if (part.length === next.length) continue;
+      this.#segments[this.#head] = next.subarray(part.length);
+      break;
+    }
+    this.#bytes -= PIECE_BYTES_MAX - missing;
+    // Drop written segments from the array, in amortized constant time.
+    if (this.#head * 2 >= this.#segments.length) {
+      this.#segments = this.#segments.slice(this.#head);
+      this.#head = 0;
+    }
+    const [only] = parts;
+    return parts.length === 1 && only !== undefined ? only : Buffer.concat(parts);
+  }
+}
 
 export interface ConnectionHandlers {
   /** `body` is a view on the receive buffer. Throws DecodeError: the connection closes. */
   onFrame(type: FrameType, body: Uint8Array): void;
-  /** There is room for more after there was none. */
+  /** The connection is writable again. */
   onDrain(): void;
   /** Called once, later; `protocolError` when the other side sent what it must not. */
   onClosed(reason: string, protocolError: boolean): void;
@@ -57,7 +132,7 @@ export class Connection {
 
   /** Not the socket's `drain`: our limit need not be the socket's. A failure ends in `close`. */
   readonly #onWritten = (): void => {
-    if (!this.#full || !this.room) return;
+    if (!this.#full || !this.isWritable) return;
     this.#full = false;
     this.#options.handlers.onDrain();
   };
@@ -83,7 +158,7 @@ export class Connection {
   }
 
   /** Another frame may be written now; when not, `onDrain` follows. */
-  get room(): boolean {
+  get isWritable(): boolean {
     return !this.#closing && this.#output.waitingBytes < this.#options.limits.socketBytesMax;
   }
 
@@ -99,7 +174,7 @@ export class Connection {
   write(frame: EncodedFrame): void {
     if (this.#closing) return;
     this.#output.write(frame.segments);
-    if (!this.room) this.#full = true;
+    if (!this.isWritable) this.#full = true;
     this.#options.counters.bytesSent += frame.bytes;
   }
 
@@ -117,8 +192,8 @@ export class Connection {
       this.close(`silent for more than ${silenceMsMax} ms`);
       return;
     }
-    // Without room the other side hears us anyway.
-    if (this.room) this.#ping();
+    // If the socket is full, the peer is receiving bytes anyway.
+    if (this.isWritable) this.#ping();
   }
 
   /**
@@ -172,7 +247,7 @@ export class Connection {
     this.#socket.on("error", (error) => {
       if (!this.#closing) this.#reason = error.message;
     });
-    // Whoever ends one direction wants nothing more from the other.
+    // The protocol has no half-closed connections.
     this.#socket.on("end", () => this.#socket.destroy());
     this.#socket.on("close", () => {
       this.#closing = true;

@@ -15,13 +15,7 @@ import {
   type Purpose,
   type RejectionReason,
 } from "./handshake.ts";
-import {
-  bindingOf,
-  type Secured,
-  type SecureSockets,
-  securedBy,
-  tlsRejection,
-} from "./secure-sockets.ts";
+import { bindingOf, type Secured, type SecureSockets, securedBy, tlsRejection } from "./tls.ts";
 
 export interface ProvedSocket {
   readonly type: "proved";
@@ -137,7 +131,7 @@ export interface DialOptions {
   readonly runtime: Pick<TransportRuntime, "after">;
   readonly connectMsMax: number;
   readonly secure: SecureSockets;
-  /** Told of each socket. */
+  /** Called with each new socket. */
   readonly track: (socket: Socket) => void;
 }
 
@@ -151,10 +145,10 @@ export function dial(
   options.track(socket);
   const binding = (): Uint8Array => bindingOf(socket);
   const handshake = new DialHandshake({ ...options.handshake, binding }, target);
-  let fault: Error | null = null;
+  let socketError: Error | null = null;
   let isShakingHands = false;
   socket.on("error", (error) => {
-    fault = error;
+    socketError = error;
   });
   socket.once("connect", () => {
     isShakingHands = true;
@@ -170,7 +164,7 @@ export function dial(
     deadlineMs: options.connectMsMax,
     done: (outcome) => {
       const isTls = isShakingHands && outcome.type === "rejected" && outcome.reason === "closed";
-      done(isTls ? { type: "rejected", ...tlsRejection(fault) } : outcome);
+      done(isTls ? { type: "rejected", ...tlsRejection(socketError) } : outcome);
     },
   });
   return () => reject("closed");

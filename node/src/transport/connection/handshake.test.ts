@@ -186,7 +186,7 @@ function rejectedFor(peer: TestPeer, reason: string): boolean {
   return [...peer.transport.stats().rejected].some(([name, count]) => name === reason && count > 0);
 }
 
-test("wrong secret, cluster, node and own id: rejected, counted and told", async (t) => {
+test("wrong secret, cluster, node and own id: rejected, counted and reported", async (t) => {
   const a = await startPeer(t, 1);
   const secrets = () => [new Uint8Array(32).fill(9)];
   const clusterId = toClusterId("ff".repeat(16));
@@ -206,7 +206,7 @@ test("wrong secret, cluster, node and own id: rejected, counted and told", async
   ];
   for (const { reason, peer, member } of cases) {
     if (reason === "ownId") {
-      // A copy of node 1's data directory, told to talk to node 1.
+      // A copy of node 1's data directory, configured to talk to node 1.
       const hello = new DialHandshake(options(1), target(1, "messages")).hello;
       await untilClosed(t, (await connectTls(a)).end(hello));
     } else {
@@ -215,7 +215,7 @@ test("wrong secret, cluster, node and own id: rejected, counted and told", async
     await until(() => rejectedFor(a, reason), reason);
     assert.ok(
       a.logs.some((line) => line.includes(`"reason":"${reason}"`)),
-      `${reason} is told`,
+      `${reason} is reported`,
     );
   }
   assert.equal(a.transport.stats().inboundConnections, 0);
@@ -285,7 +285,7 @@ for (const step of ["TLS handshake", "proof"]) {
   });
 }
 
-test("a dialled peer that never responds is given up at the deadline", async (t) => {
+test("a dialled peer that never responds is abandoned at the deadline", async (t) => {
   const silent = await startPeer(t, 2);
   const a = await startPeer(t, 1);
   // A listener that accepts and says nothing.
@@ -297,7 +297,7 @@ test("a dialled peer that never responds is given up at the deadline", async (t)
   assert.ok(address !== null && typeof address === "object");
   a.transport.setPeers([{ ...silent.member(), peerAddress: `127.0.0.1:${address.port}` }]);
   a.runtime.advance(defaultTransportLimits.connectMsMax);
-  await until(() => a.unreachable.length === 1, "given up");
+  await until(() => a.unreachable.length === 1, "abandoned");
   assert.ok(rejectedFor(a, "deadline"));
 });
 
@@ -373,7 +373,7 @@ test("a secret that could be guessed is rejected at start", async () => {
   );
 });
 
-test("during a rotation, nodes connect whoever has loaded the new secret first", async (t) => {
+test("during a rotation, nodes connect whichever has loaded the new secret first", async (t) => {
   const next = new Uint8Array(32).fill(9);
   const held = new Map([1, 2].map((id) => [id, [SECRET]]));
   const start = (id: number) => startPeer(t, id, { secrets: () => held.get(id) ?? [] });

@@ -8,7 +8,7 @@
  *   acceptor → dialler    HMAC-SHA-256(secret, acceptor's label, hello, acceptor's nonce, binding)
  *
  * Fresh nonces of both sides defeat a replay, the two labels a reflection. The dialler proves
- * itself first, so that whoever can merely reach the port never gets anything made with the secret.
+ * itself first, so that a stranger at the port never gets anything derived from the secret.
  * Every message has a fixed length: a byte too many rejects the connection. The binding is known
  * to the two ends of a TLS connection only, so a proof can't be passed on to another one.
  */
@@ -48,7 +48,7 @@ export type RejectionReason =
   | "wrongProof"
   /** The other side didn't begin with a TLS handshake. */
   | "unencrypted"
-  /** TLS didn't come about. */
+  /** The TLS handshake failed. */
   | "tlsFailed"
   /** Expired, of another cluster or of another member. */
   | "badCertificate"

@@ -1,7 +1,7 @@
 /**
- * Message connections that others dialled: one per peer, the newest wins, because an older one of
- * the same peer can only be a leftover of its former life. Members are always taken; of nodes that
- * this one does not know as members (a joining node knows none before its log tells) only so many.
+ * The message connections that peers have dialled, one per peer. The newest wins, because an older
+ * one can only be left over from the peer's previous process. Members are always accepted. A
+ * limited number of other nodes is, too, because a joining node doesn't know the members yet.
  */
 import type { NodeId } from "../../raft/index.ts";
 import type { PeerMessage } from "../../replica/index.ts";
@@ -84,7 +84,7 @@ export class InboundConnections {
     connection.start(proved.rest);
   }
 
-  /** Answers on the connection that the peer dialled. False when there is none. */
+  /** Sends on the connection that the peer dialled. False when there is none. */
   send(to: NodeId, message: PeerMessage): boolean {
     const inbound = this.#byPeer.get(to);
     inbound?.outbox.send(message);

@@ -6,11 +6,12 @@ import { heartbeat, isConnected, startPeer, until } from "../../../testing/trans
 
 /** What DNS says, one response for each time that it is asked; the last one stays. */
 function responding(responses: readonly (string | null)[], asked: string[]): LookupFunction {
-  return (hostname, _options, tell) => {
+  return (hostname, _options, callback) => {
     const address = responses[Math.min(asked.length, responses.length - 1)] ?? null;
     asked.push(hostname);
-    if (address === null) tell(Object.assign(new Error("ENOTFOUND"), { code: "ENOTFOUND" }), "");
-    else tell(null, [{ address, family: 4 }]);
+    if (address === null)
+      callback(Object.assign(new Error("ENOTFOUND"), { code: "ENOTFOUND" }), "");
+    else callback(null, [{ address, family: 4 }]);
   };
 }
 

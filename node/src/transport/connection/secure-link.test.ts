@@ -46,7 +46,7 @@ test("a link gets a second connection, which carries heartbeats", async (t) => {
 test("a new certificate is in use before the old one expires; no message is lost", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
-  const isRenewed = ({ logs }: TestPeer): boolean => /replaces the conn/.test(logs.join("\n"));
+  const isRenewed = ({ logs }: TestPeer): boolean => /replacing the conn/.test(logs.join("\n"));
   // Both replace their connections at the same moment.
   const pass = (days: number): void => {
     for (const { runtime } of [a, b]) {

@@ -27,7 +27,7 @@ interface Reading {
   readonly onFailed: () => void;
 }
 
-/** `open`: chunks flow. `ended`: the driver has had the last. `over`: answered or broken. */
+/** `open`: chunks flow. `ended`: the driver has had the last. `over`: responded or failed. */
 type Phase = "open" | "ended" | "over";
 
 function nothing(): void {}
@@ -89,7 +89,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#deliver();
   }
 
-  /** The connection is gone; tells the driver unless it has all chunks or has responded. */
+  /** The connection is gone; notifies the driver unless it has all chunks or has responded. */
   onClosed(reason: string): void {
     if (this.#phase !== "open") return;
     this.#phase = "over";
@@ -97,7 +97,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#waiting = [];
     const { runtime, log } = this.#options;
     const { index } = this.metadata;
-    log.info({ peer: this.from, index, reason }, "an incoming snapshot broke off");
+    log.info({ peer: this.from, index, reason }, "an incoming snapshot was interrupted");
     if (this.#reading !== null) runtime.defer(this.#reading.onFailed);
   }
 

@@ -1,8 +1,8 @@
 /**
  * One snapshot on its way to a peer, over a connection of its own. A window of chunks is in flight
  * at most, so memory and each turn of the loop stay bounded and heartbeats pass beside it. Ends
- * with the receiver's word, a break, or a stall; `done` is called exactly once and never while a
- * chunk is being read, so that the source can be closed then.
+ * with the receiver's result, a lost connection or a stall; `done` is called exactly once and never
+ * while a chunk is being read, so that the source can be closed then.
  */
 import { DecodeError } from "../../codec/index.ts";
 import type { NodeId, Term } from "../../raft/index.ts";
@@ -44,7 +44,7 @@ export class OutgoingSnapshot {
 
   start(connection: Connection): void {
     if (this.#outcome !== null) {
-      connection.close("the snapshot was given up");
+      connection.close("the snapshot was aborted");
       return;
     }
     this.#connection = connection;
@@ -106,7 +106,7 @@ export class OutgoingSnapshot {
       },
       () => {
         this.#reading = false;
-        this.finish(false, "the state that it is read from had to make room");
+        this.finish(false, "its source was replaced by a newer snapshot");
         this.#report();
       },
     );

@@ -71,7 +71,7 @@ for (const [what, message, frames] of rules) {
           failed = true;
         },
       );
-      await until(() => failed, "the driver is told of the break");
+      await until(() => failed, "the driver is notified of the break");
     }
   });
 }
@@ -83,7 +83,7 @@ test("a snapshot's frame on a connection for messages is cut off", async (t) => 
   await until(() => peer.transport.stats().protocolErrors === 1, "it is cut off");
 });
 
-test("a sender that stops in the middle is given up, though it responds to pings", async (t) => {
+test("a sender that stops in the middle is abandoned, though it responds to pings", async (t) => {
   const peer = await startPeer(t, 1, { limits: { snapshotStallMsMax: 5_000 } });
   const write = await rogueSender(t, peer);
   write(...begin);
@@ -106,7 +106,7 @@ test("a sender that stops in the middle is given up, though it responds to pings
     await turns(50);
     peer.runtime.advance(1_000);
   }
-  await until(() => failed, "given up");
+  await until(() => failed, "abandoned");
   assert.ok(
     peer.logs.some((line) => line.includes("made no progress")),
     peer.logs.join("\n"),
@@ -119,8 +119,8 @@ function sourceOf(next: SnapshotSource["next"]): SnapshotSource {
 
 const responses: readonly [string, Parameters<Write>][] = [
   ["acknowledges what was never sent", ["snapshotAck", count(1_000)]],
-  ["answers with a chunk", chunk],
-  ["answers with nonsense", ["snapshotResult", (out) => out.fields.u8(7)]],
+  ["responds with a chunk", chunk],
+  ["responds with nonsense", ["snapshotResult", (out) => out.fields.u8(7)]],
 ];
 
 for (const [what, frame] of responses) {
@@ -137,7 +137,7 @@ for (const [what, frame] of responses) {
   });
 }
 
-test("the end is not told while the source is being read", async (t) => {
+test("the end is not reported while the source is being read", async (t) => {
   const peer = await startPeer(t, 1);
   const rogue = await rogueReceiver(t, peer.id, (write) => {
     write("snapshotResult", (out) => writeResult(out, false));
@@ -155,7 +155,7 @@ test("the end is not told while the source is being read", async (t) => {
   for (let turn = 0; turn < 20; turn += 1) await new Promise((done) => setImmediate(done));
   assert.deepEqual(outcomes, []);
   pending[0]?.(new Uint8Array(10));
-  await until(() => outcomes.length === 1, "told now");
+  await until(() => outcomes.length === 1, "reported now");
   assert.deepEqual(outcomes, [false]);
   assert.equal(pending.length, 1, "and not read again");
 });

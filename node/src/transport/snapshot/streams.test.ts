@@ -105,7 +105,7 @@ function deliver(from: TestPeer, to: TestPeer, source: SnapshotSource): boolean[
   return outcomes;
 }
 
-test("a snapshot arrives whole, and its acceptance is told to the sender", async (t) => {
+test("a snapshot arrives whole, and its acceptance is reported to the sender", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -122,7 +122,7 @@ test("a snapshot arrives whole, and its acceptance is told to the sender", async
   await turns();
   assert.deepEqual(outcomes, [], "delivered only once it is installed");
   snapshot.accept();
-  await until(() => outcomes.length === 1, "the sender is told");
+  await until(() => outcomes.length === 1, "the sender is notified");
   assert.deepEqual(outcomes, [true]);
   assert.equal(consumed.failed, false);
   await until(
@@ -187,11 +187,11 @@ test("a receiver that does not ask for more holds the sender within the window",
   await turns(200);
   assert.equal(source.taken(), 4);
   snapshot.reject();
-  await until(() => outcomes.length === 1, "the sender is told");
+  await until(() => outcomes.length === 1, "the sender is notified");
   assert.deepEqual(outcomes, [false]);
 });
 
-test("a rejected snapshot is told to the sender, before and while it is read", async (t) => {
+test("a rejected snapshot is reported to the sender, before and while it is read", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -199,20 +199,20 @@ test("a rejected snapshot is told to the sender, before and while it is read", a
   const rejected = await offered(b);
   rejected.reject();
   rejected.reject();
-  await until(() => early.length === 1, "told");
+  await until(() => early.length === 1, "reported");
   const late = deliver(a, b, sourceOf(20));
   await until(() => b.transport.stats().snapshotsReceiving <= 1, "the first is gone");
   const snapshot = await offered(b);
   snapshot.read(
     () => snapshot.reject(),
-    () => assert.fail("who rejects is not told of a break"),
+    () => assert.fail("who rejects is not notified of a break"),
   );
-  await until(() => late.length === 1, "told");
+  await until(() => late.length === 1, "reported");
   assert.deepEqual([...early, ...late], [false, false]);
   assert.equal(isConnected(a, 2), true, "the other connection stays");
 });
 
-test("a break is told to both sides, once", async (t) => {
+test("a break is reported to both sides, once", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -221,8 +221,8 @@ test("a break is told to both sides, once", async (t) => {
   const consumed = consume(snapshot);
   await until(() => consumed.chunks > 3, "it flows");
   await a.transport.close();
-  await until(() => consumed.failed, "the receiver is told");
-  await until(() => outcomes.length === 1, "the sender is told");
+  await until(() => consumed.failed, "the receiver is notified");
+  await until(() => outcomes.length === 1, "the sender is notified");
   assert.deepEqual(outcomes, [false]);
   snapshot.reject();
   snapshot.accept();
@@ -231,7 +231,7 @@ test("a break is told to both sides, once", async (t) => {
   assert.deepEqual(restarted, [false]);
 });
 
-test("a break before the driver reads is told when it does", async (t) => {
+test("a break before the driver reads is reported when it does", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -241,7 +241,7 @@ test("a break before the driver reads is told when it does", async (t) => {
   await until(() => b.transport.stats().snapshotsReceiving === 0, "the break is seen");
   const consumed = consume(snapshot);
   assert.equal(consumed.failed, false, "never before the call returns");
-  await until(() => consumed.failed, "told");
+  await until(() => consumed.failed, "reported");
 });
 
 test("a break after the last chunk is not a failure: the driver decides", async (t) => {
@@ -259,7 +259,7 @@ test("a break after the last chunk is not a failure: the driver decides", async 
   snapshot.accept();
 });
 
-test("a snapshot without progress is given up", async (t) => {
+test("a snapshot without progress is abandoned", async (t) => {
   const limits = { snapshotStallMsMax: 10_000 };
   const a = await startPeer(t, 1, { limits });
   const b = await startPeer(t, 2, { limits });
@@ -278,7 +278,7 @@ test("a snapshot without progress is given up", async (t) => {
     a.runtime.advance(1_000);
     await turns();
   }
-  await until(() => outcomes.length === 1, "given up");
+  await until(() => outcomes.length === 1, "abandoned");
   assert.deepEqual(outcomes, [false]);
 });
 
@@ -321,7 +321,7 @@ test("a chunk above the receiver's limit closes the connection", async (t) => {
   assert.equal(b.transport.stats().protocolErrors, 1);
 });
 
-test("a removed member's snapshot is given up", async (t) => {
+test("a removed member's snapshot is abandoned", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -329,6 +329,6 @@ test("a removed member's snapshot is given up", async (t) => {
   await offered(b);
   a.transport.setPeers([a.member()]);
   a.runtime.advance(defaultTransportLimits.removedLingerMs);
-  await until(() => outcomes.length === 1, "given up");
+  await until(() => outcomes.length === 1, "abandoned");
   assert.deepEqual(outcomes, [false]);
 });

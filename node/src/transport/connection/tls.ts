@@ -1,6 +1,6 @@
 /**
  * TLS between nodes: both sides show a certificate, which must name the member that the connection
- * is for. The handshake that follows is bound to the channel, so nobody can pass it on.
+ * is for. The handshake that follows is bound to the channel, so it can't be relayed.
  */
 import type { Socket } from "node:net";
 import {
@@ -60,7 +60,7 @@ function rulesOf({ cert, key, ca }: PeerCertificate): SecureContextOptions {
   };
 }
 
-function findNameFault(names: string | undefined, wanted: PeerName): string | null {
+function findNameProblem(names: string | undefined, wanted: PeerName): string | null {
   const name = readPeerName(names);
   if (name?.cluster === wanted.cluster && name.member === wanted.member) return null;
   return `its certificate must name ${showPeerName(wanted)}, and names ${names ?? "nothing"}`;
@@ -71,7 +71,10 @@ interface Rejection {
   readonly detail: string;
 }
 
-/** Why a connection that this node made ended before TLS stood. @param error null: without one */
+/**
+ * Why a connection that this node made ended during the TLS handshake. @param error null: without
+ * one
+ */
 export function tlsRejection(error: Error | null): Rejection {
   const code = String(Reflect.get(error ?? {}, "code") ?? "");
   if (error === null || code === "ECONNRESET" || code === "EPIPE") {
@@ -104,20 +107,20 @@ export class SecureSockets {
     // It doesn't listen: connections are handed to it once they have shown that they use TLS.
     this.#server = createServer({
       requestCert: true,
-      // Node would close the connection, and nobody would learn why.
+      // Node would close the connection, without reporting why.
       rejectUnauthorized: false,
     });
     this.#server.on("secureConnection", (socket) => {
       // Without a listener, an error on a connection that is rejected would end this process.
       socket.on("error", () => undefined);
-      const fault = this.#findFault(socket);
-      const entered = this.#entering.get(placeOf(socket));
+      const problem = this.#findProblem(socket);
+      const entered = this.#entering.get(addressOf(socket));
       // The system doesn't know the address any more if the other side has reset the connection.
       if (entered === undefined) socket.destroy();
-      else entered(fault === null ? { socket } : { reason: "badCertificate", detail: fault });
+      else entered(problem === null ? { socket } : { reason: "badCertificate", detail: problem });
     });
     this.#server.on("tlsClientError", ({ message }, socket) => {
-      this.#entering.get(placeOf(socket))?.({ reason: "tlsFailed", detail: message });
+      this.#entering.get(addressOf(socket))?.({ reason: "tlsFailed", detail: message });
       socket.destroy();
     });
   }
@@ -132,8 +135,8 @@ export class SecureSockets {
       secureContext: context,
       rejectUnauthorized: true,
       checkServerIdentity: (_host, { subjectaltname }) => {
-        const fault = findNameFault(subjectaltname, wanted);
-        return fault === null ? undefined : new Error(fault);
+        const problem = findNameProblem(subjectaltname, wanted);
+        return problem === null ? undefined : new Error(problem);
       },
     });
     return socket.setNoDelay(true).setKeepAlive(true);
@@ -146,31 +149,31 @@ export class SecureSockets {
         done({ reason: "unencrypted", detail: "this node only accepts connections with TLS" });
         return;
       }
-      const place = placeOf(raw);
+      const address = addressOf(raw);
       const leave = (): void => {
-        // Another connection may come from the same place before this one is closed.
-        if (this.#entering.get(place) === entered) this.#entering.delete(place);
+        // Another connection may come from the same address before this one is closed.
+        if (this.#entering.get(address) === entered) this.#entering.delete(address);
       };
       const entered: Entered = (outcome) => {
         leave();
         done(outcome);
       };
-      this.#entering.set(place, entered);
+      this.#entering.set(address, entered);
       raw.once("close", leave);
       this.#current();
       this.#server.emit("connection", raw);
     });
   }
 
-  #findFault(socket: TLSSocket): string | null {
+  #findProblem(socket: TLSSocket): string | null {
     if (!socket.authorized) return describeFault(String(socket.authorizationError));
     const { cluster } = this.#certificate.current().name;
     const names = socket.getPeerX509Certificate()?.subjectAltName;
     const member = readPeerName(names)?.member ?? "MEMBER";
-    return findNameFault(names, { cluster, member });
+    return findNameProblem(names, { cluster, member });
   }
 
-  /** With the certificate of now. */
+  /** Returns the TLS context of the current certificate. */
   #current(): { readonly certificate: PeerCertificate; readonly context: SecureContext } {
     const certificate = this.#certificate.current();
     if (this.#inUse?.certificate === certificate) return this.#inUse;
@@ -181,6 +184,6 @@ export class SecureSockets {
   }
 }
 
-function placeOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+function addressOf({ localAddress, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${remoteAddress} ${remotePort}`;
 }

@@ -1,7 +1,7 @@
 /**
- * The peer listener: takes connections, makes each prove itself within a deadline, and hands over
- * only those that did. The unproved are few: when one too many comes, the oldest gives way, so that
- * idle sockets of a stranger cannot keep members out.
+ * The peer listener. It hands over only connections that authenticate within a deadline. When too
+ * many handshakes are pending, the oldest is dropped, so an attacker's idle sockets can't keep
+ * members out.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import {
@@ -12,9 +12,9 @@ import {
 } from "../options.ts";
 import type { Credentials, RejectionReason } from "./handshake.ts";
 import { accept, type ProvedSocket, type RejectedSocket } from "./handshake-socket.ts";
-import type { SecureSockets } from "./secure-sockets.ts";
+import type { SecureSockets } from "./tls.ts";
 
-export interface AcceptorOptions {
+export interface PeerListenerOptions {
   readonly secure: SecureSockets;
   /** Asked for each connection: secrets change. */
   readonly handshake: () => Credentials;
@@ -31,13 +31,13 @@ export interface AcceptorOptions {
   failed(error: Error): void;
 }
 
-export class Acceptor {
-  readonly #options: AcceptorOptions;
+export class PeerListener {
+  readonly #options: PeerListenerOptions;
   readonly #server: Server;
   /** In order of arrival; the value gives the handshake up. */
   readonly #pending = new Map<Socket, (reason: RejectionReason) => void>();
 
-  constructor(options: AcceptorOptions) {
+  constructor(options: PeerListenerOptions) {
     this.#options = options;
     const ways = { noDelay: true, keepAlive: true };
     this.#server = createServer(ways, (socket) => this.#accept(socket));
@@ -63,7 +63,7 @@ export class Acceptor {
     });
   }
 
-  /** Stops listening and drops whoever has not proved itself. */
+  /** Stops listening and drops the pending handshakes. */
   close(): Promise<void> {
     for (const reject of [...this.#pending.values()]) reject("closed");
     if (!this.#server.listening) return Promise.resolve();
@@ -99,7 +99,7 @@ export class Acceptor {
     this.#pending.set(socket, reject);
   }
 
-  /** There is no room for one more. */
+  /** Whether another connection would exceed a limit. */
   #isCrowded(): boolean {
     const { limits, proved } = this.#options;
     const pending = this.#pending.size;
