@@ -4,7 +4,7 @@
  */
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { AuthConfigurationError } from "./reasons.ts";
+import { AuthConfigurationError } from "./failures.ts";
 
 /** Larger than any key; a policies file of this size parses well within an election timeout. */
 export const AUTH_FILE_BYTES_MAX: number = 256 * 1024;
@@ -18,7 +18,7 @@ function octal(mode: number): string {
  * or less when this user owns the file, 0640 or less when root does, because a Secret volume with
  * `fsGroup` gives 0440 root:fsGroup (kubernetes #57923) and so do keys that a system manages.
  */
-export function findSecretFault(
+export function findSecretProblem(
   file: { readonly uid: number; readonly mode: number },
   ownUid: number,
 ): string | null {
@@ -34,12 +34,12 @@ export function findSecretFault(
 }
 
 function checkSecret(path: string, stats: Stats, ownUid: number): void {
-  const fault = findSecretFault(stats, ownUid);
-  if (fault !== null) throw new AuthConfigurationError(`${path} ${fault}`);
+  const problem = findSecretProblem(stats, ownUid);
+  if (problem !== null) throw new AuthConfigurationError(`${path} ${problem}`);
 }
 
 /** What is wrong with owner and mode of a file that may be read but not changed, or null. */
-export function findWritableFault(
+export function findWritableProblem(
   file: { readonly uid: number; readonly mode: number },
   ownUid: number,
 ): string | null {
@@ -51,8 +51,8 @@ export function findWritableFault(
 }
 
 function checkWritable(path: string, stats: Stats, ownUid: number): void {
-  const fault = findWritableFault(stats, ownUid);
-  if (fault !== null) throw new AuthConfigurationError(`${path} ${fault}`);
+  const problem = findWritableProblem(stats, ownUid);
+  if (problem !== null) throw new AuthConfigurationError(`${path} ${problem}`);
 }
 
 async function readChecked(handle: FileHandle, path: string, secret: boolean): Promise<Buffer> {
@@ -74,7 +74,7 @@ async function readChecked(handle: FileHandle, path: string, secret: boolean): P
 async function openAndRead(path: string, secret: boolean): Promise<Buffer> {
   let handle: FileHandle;
   try {
-    // Without O_NONBLOCK a named pipe in the file's place would hang the start.
+    // Without O_NONBLOCK a named pipe instead of the file would hang the start.
     handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);

@@ -18,9 +18,8 @@ import {
 import { ApiError } from "../service/api-error.ts";
 import type { Need } from "../service/authorization.ts";
 import { type Auth, openAuth } from "./auth.ts";
-import { FAILURE_LINES_MAX } from "./failure-log.ts";
-import { AuthConfigurationError } from "./reasons.ts";
-import { RECENT_HEADERS_MS } from "./tokens/token-memory.ts";
+import { AuthConfigurationError, FAILURE_LINES_MAX } from "./failures.ts";
+import { RECENT_HEADERS_MS } from "./tokens/token-cache.ts";
 
 function bytes(text: string): Uint8Array {
   return Buffer.from(text);
@@ -184,7 +183,7 @@ test("an idle node forgets the tokens that it got last", async (t) => {
   const authenticate = (sub: string): void => {
     auth.authorizer.authenticate(`Bearer ${signToken(signer, { ...goodClaims(), sub })}`);
   };
-  // Bob takes the only place among the digests, so that Alice is known by her header alone.
+  // Bob takes the only slot among the digests, so that Alice is known by her header alone.
   for (const sub of ["alice", "alice", "bob", "alice"]) authenticate(sub);
   assert.equal(auth.stats().cacheHits, 2);
   t.mock.timers.tick(RECENT_HEADERS_MS);

@@ -1,26 +1,26 @@
 /**
- * Puts the parts of access control together for the composition root: keys and policies from their
- * files, kept fresh, and the authorizer that asks them. Owns the timers.
+ * Assembles access control for the composition root. It loads keys, policies, peer secrets and
+ * certificates, reloads them when their files change, and builds the authorizer on them.
  */
 import { createHash } from "node:crypto";
 import type { Quota } from "@kvcluster/protocol";
 import type { AuthConfig, PeerTlsConfig, TlsConfig } from "../config/index.ts";
 import type { Authorizer } from "../service/index.ts";
 import { readTextFile } from "./auth-files.ts";
+import { createTokenAuthorizer } from "./authorizer.ts";
 import {
   certificateSource,
   type PeerCertificate,
   peerCertificateSource,
   type ServerCertificate,
 } from "./certificate.ts";
-import { type AuthLog, createFailureLog } from "./failure-log.ts";
+import type { AuthFailureReason } from "./failures.ts";
+import { type AuthLog, createFailureLog } from "./failures.ts";
 import { peerSecretsSource } from "./peer-secrets.ts";
+import { findUnmatchableReason } from "./policies/effective-rules.ts";
 import { noPolicies, type PolicySet, parsePolicies } from "./policies/policies.ts";
-import { findIdleReason } from "./policies/rules-in-force.ts";
-import { createTokenAuthorizer } from "./policies/token-authorizer.ts";
-import type { AuthFailureReason } from "./reasons.ts";
 import { loadWatchedKeys } from "./tokens/key-sources.ts";
-import { RECENT_HEADERS_MS } from "./tokens/token-memory.ts";
+import { RECENT_HEADERS_MS } from "./tokens/token-cache.ts";
 import {
   type AuthRules,
   createVerifier,
@@ -42,6 +42,7 @@ interface PeerAuthOptions {
   readonly tls?: PeerTlsConfig;
 }
 
+/** The settings and dependencies of `openAuth`. */
 export interface AuthOptions {
   readonly config: AuthConfig;
   /** Left out: there are no peers. */
@@ -53,10 +54,10 @@ export interface AuthOptions {
   readonly nowMs: () => number;
 }
 
-/** Characters of a token. Part of the limit on all headers, and well below it. */
+/** Maximum length of a token in characters. It's well below the limit on all headers. */
 export const TOKEN_CHARS_MAX = 8192;
 
-/** New content of a file must read the same for so long before it is used. */
+/** How long the new content of a file must stay the same before it's used. */
 const SETTLE_MS = 100;
 
 /** A loaded key as status and metrics show it. */
@@ -69,7 +70,7 @@ export interface AuthKeyInfo {
   readonly fingerprint: string;
 }
 
-/** Pulled by the metrics. */
+/** Counters since the start and the loaded configuration, for metrics. */
 export interface AuthStats extends VerifierCounters {
   readonly failures: ReadonlyMap<AuthFailureReason, number>;
   readonly keys: readonly AuthKeyInfo[];
@@ -88,6 +89,7 @@ export interface AuthStats extends VerifierCounters {
 
 type CertificateStats = WatchCounters & Pick<ServerCertificate, "notBefore" | "notAfter">;
 
+/** Access control of a running node. */
 export interface Auth {
   readonly authorizer: Authorizer<VerifiedIdentity>;
   /** The first one proves this node to its peers; a peer may prove itself with any of them. */
@@ -96,11 +98,12 @@ export interface Auth {
   readonly certificate: WatchedFiles<ServerCertificate> | null;
   /** For connections between nodes; null: none is configured, so a node can't start. */
   readonly peerCertificate: WatchedFiles<PeerCertificate> | null;
-  /** Tells which quotas are in force, now and after each change of the policies. */
+  /** Calls `follow` with the current quotas, now and after each change of the policies. */
   followQuotas(follow: (quotas: readonly Quota[]) => void): void;
   stats(): AuthStats;
-  /** Looks at all files now (SIGHUP); a bad file is logged and counted, never thrown. */
+  /** Checks all files now (SIGHUP). An invalid file is logged and counted; this never rejects. */
   reload(): Promise<void>;
+  /** Stops watching the files. */
   close(): void;
 }
 
@@ -149,16 +152,16 @@ function isTls<T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is 
   return tls !== undefined && tls.certificateFile !== "";
 }
 
-function warnOfIdlePolicies(rules: AuthRules, log: AuthLog): void {
+function warnOfUnmatchablePolicies(rules: AuthRules, log: AuthLog): void {
   for (const policy of rules.policies.policies) {
-    const why = findIdleReason(policy, rules);
+    const why = findUnmatchableReason(policy, rules);
     if (why !== null) log.warn({ policy: policy.name }, `a policy matches nobody: ${why}`);
   }
 }
 
 /**
  * Loads keys and policies and starts to watch them.
- * @throws AuthConfigurationError when one cannot be used: a node must not start half open
+ * @throws AuthConfigurationError when one cannot be used: a node must not start with partial rules
  */
 export async function openAuth(options: AuthOptions): Promise<Auth> {
   const { config, log, nowMs } = options;
@@ -183,11 +186,11 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
   const watched = [...keys.files, policies, peerSecrets];
   const certificates = [certificate, peerCertificate];
   peerCertificate?.start(() => undefined);
-  warnOfIdlePolicies(rules(), log);
+  warnOfUnmatchablePolicies(rules(), log);
   for (const one of watched) {
     one.start(() => {
       verifier.setRules(rules());
-      warnOfIdlePolicies(rules(), log);
+      warnOfUnmatchablePolicies(rules(), log);
     });
   }
   // A timer, since no request of an idle node would do it.
@@ -198,9 +201,9 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
     certificate,
     peerCertificate,
     followQuotas: (follow) => {
-      const tell = (): void => follow(policies.current().quotas);
-      tell();
-      policies.start(tell);
+      const notify = (): void => follow(policies.current().quotas);
+      notify();
+      policies.start(notify);
     },
     stats: () => ({
       ...verifier.counters(),

@@ -8,8 +8,8 @@ import { createSecureContext } from "node:tls";
 import type { PeerTlsConfig, TlsConfig } from "../config/index.ts";
 import { type PeerName, readPeerName } from "../tls/index.ts";
 import { readSecretFile, readTextFile } from "./auth-files.ts";
-import type { AuthLog } from "./failure-log.ts";
-import { AuthConfigurationError } from "./reasons.ts";
+import type { AuthLog } from "./failures.ts";
+import { AuthConfigurationError } from "./failures.ts";
 import type { WatchedSource } from "./watched-files.ts";
 
 /** Files as `tls.createSecureContext` takes them. */
@@ -35,8 +35,11 @@ export interface PeerCertificate extends ServerCertificate {
 
 type CertificatePaths = Omit<TlsConfig, "mode">;
 
-/** Why clients reject the certificate now, or null. The same text at each look at the files. */
-function findTimeFault({ notBefore, notAfter }: ServerCertificate, nowMs: number): string | null {
+/** Why clients reject the certificate now, or null. The text is the same at each poll. */
+function findValidityProblem(
+  { notBefore, notAfter }: ServerCertificate,
+  nowMs: number,
+): string | null {
   if (nowMs < notBefore.getTime()) {
     const from = notBefore.toISOString();
     return `isn't valid before ${from}. If that time has passed, this machine's clock is wrong`;
@@ -113,10 +116,10 @@ function sourceOf<T extends ServerCertificate>(
   let inUse: T | null = null;
   function take(files: CertificateFiles): T {
     const next = parseFiles(config, files, complete);
-    const fault = findTimeFault(next, nowMs());
-    if (fault !== null) {
-      const message = `${config.certificateFile} ${fault}`;
-      const isBetter = inUse === null || findTimeFault(inUse, nowMs()) !== null;
+    const problem = findValidityProblem(next, nowMs());
+    if (problem !== null) {
+      const message = `${config.certificateFile} ${problem}`;
+      const isBetter = inUse === null || findValidityProblem(inUse, nowMs()) !== null;
       if (!isBetter) throw new AuthConfigurationError(message);
       log.error({ source: name }, message);
     }

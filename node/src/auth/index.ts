@@ -1,7 +1,11 @@
-// Exports of access control: what the API and the composition root may use.
+/**
+ * Access control: JWT and certificate authentication (tokens/), authorization by key prefix
+ * (policies/), and the tamper-evident audit log (audit/). It implements the service's `Authorizer`
+ * and `Audit` ports.
+ */
 
 export { AuditFileError, type AuditLog, openAuditLog } from "./audit/open-audit.ts";
 export { type Auth, type AuthStats, openAuth, TOKEN_CHARS_MAX } from "./auth.ts";
 export { readSecretFile } from "./auth-files.ts";
-export { AuthConfigurationError, type AuthFailureReason, authFailureReasons } from "./reasons.ts";
+export { AuthConfigurationError, type AuthFailureReason, authFailureReasons } from "./failures.ts";
 export { mintOwnToken } from "./tokens/own-token.ts";

@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { readSecretFile } from "./auth-files.ts";
-import { AuthConfigurationError } from "./reasons.ts";
+import { AuthConfigurationError } from "./failures.ts";
 import type { WatchedSource } from "./watched-files.ts";
 
 /** The new one and the one before it. */

@@ -11,7 +11,7 @@ import {
 } from "../../testing/auth/auth.ts";
 import { loadWatched, type WatchedFiles, type WatchedSource } from "./watched-files.ts";
 
-/** Long, so that only `poll` looks. */
+/** Long, so that only `poll` reads the files. */
 const INTERVAL_MS = 3_600_000;
 
 function numberIn(file: string): WatchedSource<number> {

@@ -4,7 +4,7 @@
  * swapped) and works on every file system. A bad new content never replaces a good old one.
  */
 import { setTimeout as wait } from "node:timers/promises";
-import type { AuthLog } from "./failure-log.ts";
+import type { AuthLog } from "./failures.ts";
 
 /** What a source has now: a digest that changes with its content, and how to make the value. */
 export interface SourceReading<T> {
@@ -23,7 +23,7 @@ export interface WatchedSource<T> {
 }
 
 export interface WatchOptions {
-  /** Between two looks at the files. */
+  /** How often the files are checked. */
   readonly intervalMs: number;
   /**
    * New content is taken once it reads the same after so long: a file that is being written in
@@ -44,7 +44,7 @@ export interface WatchedFiles<T> {
   current(): T;
   /** Watches from now on and calls `onChange` after each change, until `close`. For any number. */
   start(onChange: () => void): void;
-  /** Looks at the files now and resolves when done. Never rejects: a failure is logged, counted. */
+  /** Checks the files now. Never rejects: a failure is logged and counted. */
   poll(): Promise<void>;
   counters(): WatchCounters;
   close(): void;
@@ -56,7 +56,7 @@ interface WatchState<T> {
   reloads: number;
   failures: number;
   /** The failure that was logged last, so that a lasting one is not logged at each poll. */
-  fault: string | null;
+  problem: string | null;
 }
 
 /** The next content, or null: it is the one in use, or is still being written. */
@@ -72,7 +72,7 @@ async function readSettled<T>(
   return after.digest === before.digest ? after : null;
 }
 
-async function lookOnce<T>(
+async function reloadOnce<T>(
   source: WatchedSource<T>,
   state: WatchState<T>,
   options: WatchOptions,
@@ -85,35 +85,38 @@ async function lookOnce<T>(
       state.reloads += 1;
       options.log.info({ source: source.name }, "auth files reloaded");
     }
-    if (next === null && state.fault !== null) {
-      options.log.info({ source: source.name }, "auth files are again those in use");
+    if (next === null && state.problem !== null) {
+      options.log.info({ source: source.name }, "auth files match the loaded configuration again");
     }
-    state.fault = null;
+    state.problem = null;
     return next !== null;
   } catch (error) {
-    const fault = error instanceof Error ? error.message : String(error);
+    const problem = error instanceof Error ? error.message : String(error);
     state.failures += 1;
-    if (fault !== state.fault) {
+    if (problem !== state.problem) {
       options.log.error(
-        { source: source.name, error: fault },
-        "changed auth files are rejected; those loaded before stay in use",
+        { source: source.name, error: problem },
+        "changed auth files are rejected; keeping the previous configuration",
       );
     }
-    state.fault = fault;
+    state.problem = problem;
     return false;
   }
 }
 
 async function loadFirst<T>(source: WatchedSource<T>, log: AuthLog): Promise<WatchState<T>> {
-  const good = { reloads: 0, failures: 0, fault: null };
+  const good = { reloads: 0, failures: 0, problem: null };
   try {
     const first = await source.read();
     return { value: first.make(), digest: first.digest, ...good };
   } catch (error) {
     if (source.absent === undefined) throw error;
-    const fault = error instanceof Error ? error.message : String(error);
-    log.error({ source: source.name, error: fault }, "auth files are rejected: goes on without");
-    return { value: source.absent, digest: "", reloads: 0, failures: 1, fault };
+    const problem = error instanceof Error ? error.message : String(error);
+    log.error(
+      { source: source.name, error: problem },
+      "auth files are rejected; starting without them",
+    );
+    return { value: source.absent, digest: "", reloads: 0, failures: 1, problem };
   }
 }
 
@@ -127,32 +130,32 @@ export async function loadWatched<T>(
   options: WatchOptions,
 ): Promise<WatchedFiles<T>> {
   const state = await loadFirst(source, options.log);
-  const told: (() => void)[] = [];
+  const listeners: (() => void)[] = [];
   let timer: NodeJS.Timeout | undefined;
   let underway: Promise<void> | null = null;
 
-  async function look(): Promise<void> {
-    const changed = await lookOnce(source, state, options);
+  async function reload(): Promise<void> {
+    const changed = await reloadOnce(source, state, options);
     underway = null;
-    if (changed) for (const tell of told) tell();
+    if (changed) for (const notify of listeners) notify();
   }
   // Polls never overlap: one that is asked for meanwhile is the one under way.
   function poll(): Promise<void> {
-    underway ??= look();
+    underway ??= reload();
     return underway;
   }
 
   return {
     current: () => state.value,
     start: (onChange) => {
-      told.push(onChange);
+      listeners.push(onChange);
       timer ??= setInterval(() => void poll(), options.intervalMs).unref();
     },
     poll,
     counters: () => ({
       reloads: state.reloads,
       failures: state.failures,
-      stale: state.fault !== null,
+      stale: state.problem !== null,
     }),
     close: () => clearInterval(timer),
   };

@@ -62,7 +62,9 @@ export function makeAudit(): TestAudit {
     text: () => readFileSync(path, "utf8"),
     files: () => readdirSync(directory).sort(),
     faults: async () =>
-      (await checkAuditFiles(path)).faults.map((fault) => fault.replaceAll(`${directory}/`, "")),
+      (await checkAuditFiles(path)).faults.map((problem) =>
+        problem.replaceAll(`${directory}/`, ""),
+      ),
     [Symbol.dispose]: () => rmSync(directory, { recursive: true, force: true }),
   };
 }

@@ -13,7 +13,7 @@ import {
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { AuthLog } from "../../src/auth/failure-log.ts";
+import type { AuthLog } from "../../src/auth/failures.ts";
 import type { Algorithm } from "../../src/auth/tokens/algorithms.ts";
 import type { AuthKeySpec } from "../../src/auth/tokens/keys.ts";
 import type { AuthConfig, AuthKeyConfig } from "../../src/config/index.ts";
@@ -91,7 +91,7 @@ export function signToken(signer: Signer, claims: object, header: object = {}): 
   return `${input}.${signInput(input, signer).toString("base64url")}`;
 }
 
-/** A token that nobody signed (RFC 7519 §6). */
+/** An unsigned token (RFC 7519 §6). */
 export function unsignedToken(claims: object, alg = "none"): string {
   return `${encode({ alg, typ: "JWT" })}.${encode(claims)}.`;
 }

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
 import { certificateSource } from "../../../node/src/auth/certificate.ts";
-import { keySetDownload } from "../../../node/src/auth/tokens/key-set-download.ts";
+import { keySetDownload } from "../../../node/src/auth/tokens/jwks-download.ts";
 import type { TlsConfig } from "../../../node/src/config/index.ts";
 import { makeRecordingLog } from "../../../node/testing/auth/auth.ts";
 import { TestCluster } from "../harness/cluster.test-kit.ts";

@@ -6,7 +6,7 @@ import { auditFullNames, auditStart } from "@kvcluster/protocol";
 import { checkAuditFiles, filesOf } from "../../../../cli/src/commands/audit-files.ts";
 import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
 import { AuditFile } from "./audit-file.ts";
-import { piecesOf } from "./audit-stdout.ts";
+import { piecesOf } from "./open-audit.ts";
 
 const small = { fileBytesMax: 300, filesMax: 3 };
 
@@ -31,8 +31,8 @@ test("a full file is followed by another one, and the oldest are deleted", async
   assert.equal((await checkAuditFiles(audit.path)).deleted, 12);
   await audit.write(["a"], { ...small, filesMax: 9 });
   unlinkSync(`${audit.path}.000006`);
-  const [fault = ""] = await audit.faults();
-  assert.match(fault, /^audit\.log\.000007:1: the log goes on after line/);
+  const [problem = ""] = await audit.faults();
+  assert.match(problem, /^audit\.log\.000007:1: the log goes on after line/);
 });
 
 test("full files have their own names, however the path is written", async () => {

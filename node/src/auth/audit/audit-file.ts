@@ -1,6 +1,6 @@
 /**
  * The audit log in a file. A full one is renamed, and the oldest are deleted. Beside it, `.head`
- * says up to where the log was durable of late, so that a missing end is noticed.
+ * records the latest durable position, so that a truncated log is detected.
  */
 import { constants } from "node:fs";
 import { type FileHandle, open, readdir, rename, stat, statfs, unlink } from "node:fs/promises";
@@ -25,16 +25,16 @@ export class AuditFileError extends Error {
 export interface AuditFileSetup {
   readonly path: string;
   readonly fileBytesMax: number;
-  /** With the one that is written. */
+  /** Including the current file. */
   readonly filesMax: number;
-  /** How much room the log leaves to others on a volume of this size. */
+  /** Free space, in bytes, that the log leaves to the store on a volume of this size. */
   readonly freeBytesMin: (volumeBytes: number) => number;
 }
 
 const MODE = 0o600;
 const logFlags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
 const headFlags = constants.O_RDWR | constants.O_CREAT;
-/** All heads are as long, so that each is written over the one before in one piece. */
+/** Heads have a fixed length, so that one write replaces the previous head. */
 const HEAD_BYTES = 128;
 /** The end of a file is read in pieces of this size, until one has a seal. */
 const PIECE_BYTES = 2 ** 20;
@@ -56,7 +56,7 @@ async function findFullNames(path: string): Promise<readonly string[]> {
   return auditFullNames(basename(path), await readdir(dirname(path)));
 }
 
-/** Else a power cut could undo a change of names. */
+/** Without this, a power cut could undo a rename. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, "r");
   try {
@@ -102,7 +102,7 @@ async function readEnd(file: FileHandle, path: string): Promise<End> {
     // The node was killed while it wrote the first lines.
     const start = piece.toString("latin1", 0, FIRST_START.length);
     if (FIRST_START.startsWith(start)) return { sealed: null, unsealed: piece };
-    throw new AuditFileError(`${path} isn't an audit log: move it away, or name another file`);
+    throw new AuditFileError(`${path} isn't an audit log: move it or choose another file`);
   }
 }
 
@@ -197,7 +197,7 @@ export class AuditFile implements AuditOutput {
   }
 
   async write(batch: Uint8Array): Promise<void> {
-    await this.#checkRoom();
+    await this.#checkFreeSpace();
     try {
       await this.#log.appendFile(batch);
     } catch (error) {
@@ -246,10 +246,10 @@ export class AuditFile implements AuditOutput {
   }
 
   /**
-   * The store may be on the same volume. It ends when it can't write, and others can fill the log
-   * without the right to write a key.
+   * The store may be on the same volume. It crashes if it can't write, and even clients without
+   * write permission can fill the log.
    */
-  async #checkRoom(): Promise<void> {
+  async #checkFreeSpace(): Promise<void> {
     const { path, freeBytesMin } = this.#setup;
     const { bavail, blocks, bsize } = await statfs(dirname(path));
     const keptBytes = freeBytesMin(blocks * bsize);

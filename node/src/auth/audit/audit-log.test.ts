@@ -52,7 +52,7 @@ test("changed, removed, added, moved and truncated lines are detected", async ()
     [withLines([c]), /^audit\.log:4: 1 lines are missing before this seal/],
     [withLines([b, b, c]), /1 lines are too many before this seal/],
     [withLines([c, b]), /the 4 lines before this seal were changed, or moved/],
-    // Whoever takes the last of two equal names would read it as an entry.
+    // A parser that takes the last of two equal names would read it as an entry.
     [whole.replace('"seal"', '"seal","audit":"request"'), /goes on after line 4, but ended with/],
     [whole.slice(0, lastSeal), /the last 3 lines have no seal/],
     [whole.slice(0, -9), /the last \d lines have no seal/],
@@ -60,13 +60,13 @@ test("changed, removed, added, moved and truncated lines are detected", async ()
     [whole.slice(whole.indexOf("\n") + 1), /the beginning is missing/],
     ["", /the end is missing/],
   ];
-  for (const [text, fault] of damaged) {
+  for (const [text, problem] of damaged) {
     writeFileSync(audit.path, text);
     const faults = await audit.faults();
-    assert.match(faults[0] ?? "", fault);
+    assert.match(faults[0] ?? "", problem);
   }
   writeFileSync(audit.path, whole.replace('"a"', '"x"').replace('"e"', '"x"'));
-  assert.equal((await audit.faults()).length, 2, "each fault is found");
+  assert.equal((await audit.faults()).length, 2, "each problem is found");
 });
 
 test("a node that was killed while it wrote goes on with the same chain", async () => {
@@ -98,8 +98,8 @@ test("what was cut off while the node was down stays known", async () => {
   truncateSync(audit.path, length);
   await audit.write(["d"]);
   assert.deepEqual(audit.errors, ["the end of the audit log is missing"]);
-  const [fault] = await audit.faults();
-  assert.equal(fault, "audit.log:5: 3 lines before it were gone when the node started");
+  const [problem] = await audit.faults();
+  assert.equal(problem, "audit.log:5: 3 lines before it were gone when the node started");
 });
 
 test("another kind of file is left alone", async () => {
@@ -157,7 +157,7 @@ test("with `block`, nothing begins that couldn't be recorded", async (t) => {
   log.record(actor, putOf("a"));
   t.mock.timers.tick(50);
   await new Promise((resolve) => setImmediate(resolve));
-  assert.throws(() => log.admit(), { code: "OVERLOADED", message: /blocked: ENOSPC; make room/ });
+  assert.throws(() => log.admit(), { code: "OVERLOADED", message: /blocked: ENOSPC; free up/ });
   disk.isFull = false;
   t.mock.timers.tick(1000);
   await new Promise((resolve) => setImmediate(resolve));

@@ -1,7 +1,7 @@
 /**
  * The audit log of a node. Entries gather in memory for a moment and are written in batches, so
  * requests don't wait for them. Each batch ends with a seal, which has the hash of everything
- * before it: whoever changes a line, or leaves one out, breaks the chain (protocol/src/audit.ts).
+ * before it: changing or removing a line breaks the chain (protocol/src/audit.ts).
  */
 import { hash } from "node:crypto";
 import { type AuditPosition, auditLine } from "@kvcluster/protocol";
@@ -46,24 +46,24 @@ export interface AuditLogSetup {
   };
 }
 
-/** Entries wait so long for others. */
+/** How long entries are collected into a batch. */
 const BATCH_MS = 50;
-/** What power can cut off at most. */
+/** A power cut loses at most the entries of this period. */
 const SYNC_MS = 1000;
-/** After an error. */
+/** Delay before a failed write is retried. */
 const RETRY_MS = 1000;
 /** Characters of entries that wait. An entry can have the names of all keys of a large batch. */
 export const WAITING_CHARS_MAX: number = 16 * 2 ** 20;
-/** Above it, no more begins that has to be recorded: what is under way needs the rest. */
+/** Above this, new audited requests are rejected. Requests in flight need the rest. */
 const BLOCKED_CHARS = WAITING_CHARS_MAX / 2;
 /** What is hashed and written at a time. */
 const BATCH_CHARS = 2 ** 20;
 /**
- * Rejections of one client in a second, and of all strangers together. They cost a client nothing,
- * so it could send more than a disk takes, and leave no room for the entries of others.
+ * Rejections of one client in a second, and of all unauthenticated clients together. They cost a
+ * client nothing, so it could send more than a disk takes, and crowd out the entries of others.
  */
 export const REJECTIONS_MAX = 100;
-/** Clients whose rejections count by themselves. Those who come later count as strangers. */
+/** Number of clients with their own limit. Further ones share the unauthenticated limit. */
 export const REJECTED_CLIENTS_MAX = 1000;
 
 const nothing = new Uint8Array(0);
@@ -76,7 +76,7 @@ function countLines(bytes: Uint8Array): number {
 export class AuditLog implements Audit {
   readonly readRanges: readonly KeyRange[];
   readonly #setup: AuditLogSetup;
-  readonly #strangers = new LineLimit(REJECTIONS_MAX);
+  readonly #anonymous = new LineLimit(REJECTIONS_MAX);
   readonly #rejected = new Map<string, LineLimit>();
   readonly #waiting: string[] = [];
   #waitingChars = 0;
@@ -89,7 +89,7 @@ export class AuditLog implements Audit {
   #sealedAt: string | null = null;
   #syncedAt = 0;
   #synced: AuditPosition;
-  #fault: string | null = null;
+  #problem: string | null = null;
   #running: Promise<void> | null = null;
   #isClosing = false;
   /** The file that is written has the line of this start. */
@@ -115,16 +115,16 @@ export class AuditLog implements Audit {
     return {
       entries: this.#entries,
       lost: this.#lostSinceStart,
-      isFailing: this.#fault !== null,
+      isFailing: this.#problem !== null,
       sealed: this.#sealedAt === null ? null : { at: this.#sealedAt, ...this.#sealed },
     };
   }
 
   admit(): void {
     if (this.#setup.whenFull === "drop") return;
-    if (this.#fault === null && this.#waitingChars < BLOCKED_CHARS) return;
-    const why = this.#fault ?? "it can't be written as fast as entries come";
-    const remedy = "make room for it, or set audit.whenFull to drop";
+    if (this.#problem === null && this.#waitingChars < BLOCKED_CHARS) return;
+    const why = this.#problem ?? "entries arrive faster than they can be written";
+    const remedy = "free up disk space, or set audit.whenFull to drop";
     throw new ApiError("OVERLOADED", `the audit log is blocked: ${why}; ${remedy}`);
   }
 
@@ -138,11 +138,11 @@ export class AuditLog implements Audit {
   }
 
   #rejectionsOf({ identity }: Actor): LineLimit {
-    if (identity === null) return this.#strangers;
+    if (identity === null) return this.#anonymous;
     const name = JSON.stringify([identity.issuer, identity.subject]);
     const known = this.#rejected.get(name);
     if (known !== undefined) return known;
-    if (this.#rejected.size >= REJECTED_CLIENTS_MAX) return this.#strangers;
+    if (this.#rejected.size >= REJECTED_CLIENTS_MAX) return this.#anonymous;
     const limit = new LineLimit(REJECTIONS_MAX);
     this.#rejected.set(name, limit);
     return limit;
@@ -199,7 +199,7 @@ export class AuditLog implements Audit {
       try {
         if (this.#waiting.length > 0 || !this.#isStarted) await this.#writeBatch();
         await this.#syncWhenDue();
-        this.#fault = null;
+        this.#problem = null;
       } catch (error) {
         this.#fail(error);
         if (this.#isClosing) break;
@@ -229,7 +229,7 @@ export class AuditLog implements Audit {
     this.#waiting.splice(0, count);
     this.#waitingChars -= text.length;
     if (this.#lost === 0) return;
-    // After those that waited: there was no room behind them.
+    // The lost entries came after the queued ones.
     this.#add(auditLine("lost", { time: this.#now(), entries: this.#lost }));
     this.#lost = 0;
   }
@@ -257,16 +257,16 @@ export class AuditLog implements Audit {
   }
 
   #fail(error: unknown): void {
-    const fault = error instanceof Error ? error.message : String(error);
-    if (fault !== this.#fault) {
+    const problem = error instanceof Error ? error.message : String(error);
+    if (problem !== this.#problem) {
       this.#setup.log.error({ err: error }, "the audit log can't be written");
     }
-    this.#fault = fault;
+    this.#problem = problem;
   }
 
   /** Full batches follow each other at once, or entries would be lost while the disk is idle. */
   #pauseMs(): number {
-    if (this.#fault !== null) return RETRY_MS;
+    if (this.#problem !== null) return RETRY_MS;
     return this.#waitingChars < BATCH_CHARS ? BATCH_MS : 0;
   }
 

@@ -6,7 +6,7 @@ import {
   allowsKey,
   allowsRange,
   compileGrant,
-  findPrefixFault,
+  findPrefixProblem,
   type KeyGrant,
   toGrant,
 } from "./grants.ts";
@@ -85,10 +85,10 @@ test("prefixes are bytes: an accent composed otherwise is another prefix", () =>
 });
 
 test("a prefix that has no UTF-8 or is longer than any key is an error", () => {
-  assert.equal(findPrefixFault("ok/"), null);
-  assert.match(findPrefixFault("\udc00") ?? "", /well-formed/);
-  assert.equal(findPrefixFault("é".repeat(2048)), null);
-  assert.match(findPrefixFault("é".repeat(2049)) ?? "", /4096 bytes/);
+  assert.equal(findPrefixProblem("ok/"), null);
+  assert.match(findPrefixProblem("\udc00") ?? "", /well-formed/);
+  assert.equal(findPrefixProblem("é".repeat(2048)), null);
+  assert.match(findPrefixProblem("é".repeat(2049)) ?? "", /4096 bytes/);
 });
 
 test("random ranges agree with the definition over all short keys", () => {

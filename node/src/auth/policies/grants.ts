@@ -17,7 +17,7 @@ export interface KeyGrant {
 const PREFIX_BYTES_MAX = 4096;
 
 /** What is wrong with the prefix of a grant, or null. */
-export function findPrefixFault(prefix: string): string | null {
+export function findPrefixProblem(prefix: string): string | null {
   // A lone surrogate has no UTF-8: it would turn into U+FFFD and grant another prefix.
   if (!prefix.isWellFormed()) return "a prefix is not well-formed Unicode";
   if (Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
@@ -26,7 +26,7 @@ export function findPrefixFault(prefix: string): string | null {
   return null;
 }
 
-/** Turns a grant, whose prefix has no fault, into the range of keys it covers. */
+/** Turns a grant, whose prefix is valid, into the range of keys it covers. */
 export function compileGrant(grant: Grant): KeyGrant {
   const start = new TextEncoder().encode(grant.prefix);
   return { start, end: prefixEnd(start), verbs: new Set(grant.verbs) };
@@ -41,7 +41,7 @@ export function toGrant({ start, verbs }: KeyGrant): Grant {
   };
 }
 
-/** True when `end` of a grant leaves room for `rangeEnd`; empty means "to the last key" in both. */
+/** True when `end` of a grant covers `rangeEnd`; empty means "to the last key" in both. */
 function endCovers(end: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
 }
@@ -58,7 +58,8 @@ export function allowsKey(grants: readonly KeyGrant[], verb: Verb, key: Uint8Arr
 
 /**
  * True when one grant has `verb` on all of [start, end); an empty `end` means to the last key. A
- * range over two granted prefixes is rejected even when they touch: a scan is answered as a whole.
+ * range over two granted prefixes is rejected even when they touch: a scan is authorized as a
+ * whole.
  */
 export function allowsRange(
   grants: readonly KeyGrant[],

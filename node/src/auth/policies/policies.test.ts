@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringify } from "yaml";
-import { AuthConfigurationError } from "../reasons.ts";
+import { AuthConfigurationError } from "../failures.ts";
 import { grantsOfPolicies, limitsOfPolicies, parsePolicies } from "./policies.ts";
 
 const ISS = "https://issuer.test";

@@ -11,9 +11,9 @@ import {
   type Quota,
 } from "@kvcluster/protocol";
 import { type Document, isMap, isScalar, parseDocument as parseYaml, visit } from "yaml";
-import { AuthConfigurationError } from "../reasons.ts";
-import { isJsonObject, type JsonObject } from "../tokens/compact-token.ts";
-import { compileGrant, findPrefixFault, type KeyGrant } from "./grants.ts";
+import { AuthConfigurationError } from "../failures.ts";
+import { isJsonObject, type JsonObject } from "../tokens/jws.ts";
+import { compileGrant, findPrefixProblem, type KeyGrant } from "./grants.ts";
 import { createChecker } from "./schema-check.ts";
 
 interface ClaimMatcher {
@@ -57,10 +57,10 @@ function compileMatcher(claim: string, accepted: string | readonly string[]): Cl
   return { path: claim.split("."), exact, prefixes };
 }
 
-function findPolicyFault(policy: Policy): string | null {
+function findPolicyProblem(policy: Policy): string | null {
   for (const grant of policy.grants) {
-    const fault = findPrefixFault(grant.prefix);
-    if (fault !== null) return fault;
+    const problem = findPrefixProblem(grant.prefix);
+    if (problem !== null) return problem;
   }
   // Several issuers may be trusted at once: without `iss`, `sub: alice` of any of them would match.
   const issuers = [policy.match["iss"] ?? []].flat();
@@ -71,10 +71,10 @@ function findPolicyFault(policy: Policy): string | null {
   return deep === undefined ? null : `claim "${deep}" has more than ${PATH_SEGMENTS_MAX} parts`;
 }
 
-function findQuotaFault({ prefix, keys, bytes }: Quota, before: readonly Quota[]): string | null {
-  if (keys === undefined && bytes === undefined) return "say how many keys or bytes it allows";
-  if (before.some((one) => one.prefix === prefix)) return "there are two for this prefix";
-  return findPrefixFault(prefix);
+function findQuotaProblem({ prefix, keys, bytes }: Quota, before: readonly Quota[]): string | null {
+  if (keys === undefined && bytes === undefined) return "set keys, bytes or both";
+  if (before.some((one) => one.prefix === prefix)) return "the prefix has more than one quota";
+  return findPrefixProblem(prefix);
 }
 
 function compilePolicy(policy: Policy): CompiledPolicy {
@@ -91,9 +91,9 @@ function compilePolicy(policy: Policy): CompiledPolicy {
  * last claims are missing matches more tokens. JSON and `{…}` end with their bracket.
  */
 function findOpenEnd(text: string, document: Document): string | null {
-  let fault: string | null = null;
+  let problem: string | null = null;
   const report = (why: string): symbol => {
-    fault = why;
+    problem = why;
     return visit.BREAK;
   };
   visit(document, {
@@ -111,16 +111,16 @@ function findOpenEnd(text: string, document: Document): string | null {
         : undefined;
     },
   });
-  return fault;
+  return problem;
 }
 
 function parseDocument(text: string, source: string): unknown {
   try {
     // JSON is YAML. Repeated keys are an error; aliases are few, so that no file can explode.
     const document = parseYaml(text, { uniqueKeys: true, schema: "core" });
-    // A warning is an error, too: a tag that nobody knows would be read as if it were not there.
-    const [fault] = [...document.errors, ...document.warnings];
-    if (fault !== undefined) throw fault;
+    // A warning is an error, too: an unknown tag would be ignored.
+    const [problem] = [...document.errors, ...document.warnings];
+    if (problem !== undefined) throw problem;
     const openEnd = findOpenEnd(text, document);
     if (openEnd !== null) throw new Error(openEnd);
     return document.toJS({ maxAliasCount: 32 });
@@ -138,7 +138,7 @@ function parseDocument(text: string, source: string): unknown {
 export function parsePolicies(text: string, source: string): PolicySet {
   const document = parseDocument(text, source);
   if (!fileChecker.isValid(document)) {
-    throw new AuthConfigurationError(`${source}: ${fileChecker.describeFault(document)}`);
+    throw new AuthConfigurationError(`${source}: ${fileChecker.describeError(document)}`);
   }
   const names = new Set<string>();
   for (const policy of document.policies) {
@@ -146,16 +146,16 @@ export function parsePolicies(text: string, source: string): PolicySet {
       throw new AuthConfigurationError(`${source}: two policies are named "${policy.name}"`);
     }
     names.add(policy.name);
-    const fault = findPolicyFault(policy);
-    if (fault !== null) {
-      throw new AuthConfigurationError(`${source}: policy "${policy.name}": ${fault}`);
+    const problem = findPolicyProblem(policy);
+    if (problem !== null) {
+      throw new AuthConfigurationError(`${source}: policy "${policy.name}": ${problem}`);
     }
   }
   const { quotas = [] } = document;
   for (const [at, quota] of quotas.entries()) {
-    const fault = findQuotaFault(quota, quotas.slice(0, at));
-    if (fault !== null) {
-      throw new AuthConfigurationError(`${source}: quota "${quota.prefix}": ${fault}`);
+    const problem = findQuotaProblem(quota, quotas.slice(0, at));
+    if (problem !== null) {
+      throw new AuthConfigurationError(`${source}: quota "${quota.prefix}": ${problem}`);
     }
   }
   return { policies: document.policies.map(compilePolicy), quotas };
@@ -189,7 +189,7 @@ function matchesScalar(matcher: ClaimMatcher, value: unknown): boolean {
 
 function matchesClaim(matcher: ClaimMatcher, claims: JsonObject): boolean {
   const values = findClaimValues(claims, matcher.path);
-  // A name that can be read in two ways is rejected: whoever adds a claim must not shadow another.
+  // A name that can be read in two ways is rejected: an added claim must not shadow another.
   if (values.length !== 1) return false;
   const [value] = values;
   return Array.isArray(value)
@@ -224,8 +224,8 @@ export function limitsOfPolicies(set: PolicySet, claims: JsonObject): ClientLimi
 /** The grants of a `kv` claim; compile only what was checked against the protocol's schema. */
 export function compileClaimGrants(grants: readonly Grant[]): readonly KeyGrant[] | string {
   for (const grant of grants) {
-    const fault = findPrefixFault(grant.prefix);
-    if (fault !== null) return fault;
+    const problem = findPrefixProblem(grant.prefix);
+    if (problem !== null) return problem;
   }
   return grants.map(compileGrant);
 }

@@ -7,8 +7,8 @@ import { Compile } from "typebox/compile";
 
 export interface Checker<T> {
   readonly isValid: (document: unknown) => document is T;
-  /** The first fault with its place, for a message; empty when there is none. */
-  readonly describeFault: (document: unknown) => string;
+  /** Describes the first error and its location; empty if there is none. */
+  readonly describeError: (document: unknown) => string;
 }
 
 /** Compiles `schema` once; checking is then cheap. */
@@ -16,12 +16,12 @@ export function createChecker<T>(schema: JsonSchema<T>): Checker<T> {
   const validator = Compile(schema);
   return {
     isValid: (document): document is T => validator.Check(document),
-    describeFault: (document) => {
+    describeError: (document) => {
       const [first] = validator.Errors(document);
       if (first === undefined) return "";
-      const place = first.instancePath === "" ? "the document" : first.instancePath;
+      const location = first.instancePath === "" ? "the document" : first.instancePath;
       // How the schema of a field that additionalProperties forbids reports itself.
-      return `${place} ${first.keyword === "boolean" ? "is not a known field" : first.message}`;
+      return `${location} ${first.keyword === "boolean" ? "is not a known field" : first.message}`;
     },
   };
 }

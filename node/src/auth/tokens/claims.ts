@@ -3,8 +3,8 @@
  * than the RFC: `exp` is required, times are numbers, and the audience must be named.
  */
 
-import { type AuthFailure, reject } from "../reasons.ts";
-import type { JsonObject } from "./compact-token.ts";
+import { type AuthFailure, reject } from "../failures.ts";
+import type { JsonObject } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 
 export interface ClaimLimits {
@@ -64,7 +64,7 @@ function checkLifetime(
   return reject("lifetimeTooLong", `valid for ${lifetime} s, the limit is ${limit} s`);
 }
 
-/** All a signed token must say, expiry last: only a token that is right else is "expired". */
+/** Checks all claims, expiry last: only an otherwise valid token is reported as expired. */
 export function checkClaims(
   claims: JsonObject,
   context: { readonly key: VerificationKey; readonly limits: ClaimLimits; readonly nowMs: number },
@@ -79,7 +79,7 @@ export function checkClaims(
     return reject("claimsInvalid", "sub is not a string");
   }
   const times = readTimes(claims);
-  if (times === null) return reject("claimsInvalid", "exp is missing, or exp, nbf, iat no numbers");
+  if (times === null) return reject("claimsInvalid", "exp is missing, or a time is not a number");
   const skewMs = limits.clockSkewSeconds * 1000;
   if (times.iat !== null && times.iat * 1000 > nowMs + skewMs) {
     return reject("tokenNotYetValid", "iat is in the future");

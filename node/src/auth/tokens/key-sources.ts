@@ -5,8 +5,8 @@
 import { createHash } from "node:crypto";
 import type { AuthKeyConfig } from "../../config/index.ts";
 import { readTextFile } from "../auth-files.ts";
-import type { AuthLog } from "../failure-log.ts";
-import { AuthConfigurationError } from "../reasons.ts";
+import type { AuthLog } from "../failures.ts";
+import { AuthConfigurationError } from "../failures.ts";
 import {
   loadWatched,
   type WatchCounters,
@@ -14,8 +14,8 @@ import {
   type WatchedSource,
   type WatchOptions,
 } from "../watched-files.ts";
-import { parseKeySet } from "./key-set.ts";
-import { type DownloadPorts, keySetDownload } from "./key-set-download.ts";
+import { parseKeySet } from "./jwks.ts";
+import { type DownloadPorts, keySetDownload } from "./jwks-download.ts";
 import {
   type AuthKeySpec,
   checkKeySpecs,
@@ -57,9 +57,9 @@ function sourceOf(
   const { jwksUrl, optional = jwksUrl !== undefined } = config;
   const spec = toSpec(config);
   const absent = optional ? { absent: [] } : {};
-  if (!("place" in spec)) return { ...keySource(spec), ...absent };
+  if (!("location" in spec)) return { ...keySource(spec), ...absent };
   const readText =
-    jwksUrl === undefined ? () => readTextFile(spec.place) : keySetDownload(jwksUrl, options);
+    jwksUrl === undefined ? () => readTextFile(spec.location) : keySetDownload(jwksUrl, options);
   return { ...keySetSource(spec, readText, options.log), ...absent };
 }
 
@@ -108,8 +108,9 @@ function keySetSource(
 function toSpec(config: AuthKeyConfig): AuthKeySpec | KeySetSpec {
   const { name, issuer, audiences, grants, algorithm, file } = config;
   const whose = { name, issuer, audiences, grants };
-  const place = config.jwksFile ?? config.jwksUrl;
-  if (place !== undefined) return { ...whose, place, mayBeEmpty: place === config.jwksUrl };
+  const location = config.jwksFile ?? config.jwksUrl;
+  if (location !== undefined)
+    return { ...whose, location, mayBeEmpty: location === config.jwksUrl };
   if (algorithm === undefined || file === undefined) {
     throw new AuthConfigurationError(`auth key "${name}" needs algorithm and file, or jwksFile`);
   }

@@ -7,12 +7,12 @@ import { makeDirectory, makeKeyPair, makeSpec } from "../../../testing/auth/auth
 import { algorithms } from "../../config/index.ts";
 import {
   AUTH_FILE_BYTES_MAX,
-  findSecretFault,
-  findWritableFault,
+  findSecretProblem,
+  findWritableProblem,
   readSecretFile,
   readTextFile,
 } from "../auth-files.ts";
-import { AuthConfigurationError } from "../reasons.ts";
+import { AuthConfigurationError } from "../failures.ts";
 import { AUTH_KEYS_MAX, loadKeys } from "./keys.ts";
 
 const secret = randomBytes(32).toString("hex");
@@ -54,13 +54,14 @@ test("a secret that others may read is rejected, whichever bit opens it", async 
 });
 
 test("root's secret may be readable by the node's group, another user's is rejected", () => {
-  const fault = (uid: number, mode: number): string => findSecretFault({ uid, mode }, 1000) ?? "";
-  for (const mode of [0o100400, 0o100440, 0o100600, 0o100640]) assert.equal(fault(0, mode), "");
-  for (const mode of [0o660, 0o650, 0o444, 0o641]) assert.match(fault(0, mode), /chmod 0640/);
-  assert.equal(fault(1000, 0o600), "");
-  assert.match(fault(1000, 0o640), /chmod 0600/);
-  assert.match(fault(1001, 0o600), /owned by user 1001/);
-  assert.match(findSecretFault({ uid: 0, mode: 0o640 }, 0) ?? "", /chmod 0600/, "root itself");
+  const problem = (uid: number, mode: number): string =>
+    findSecretProblem({ uid, mode }, 1000) ?? "";
+  for (const mode of [0o100400, 0o100440, 0o100600, 0o100640]) assert.equal(problem(0, mode), "");
+  for (const mode of [0o660, 0o650, 0o444, 0o641]) assert.match(problem(0, mode), /chmod 0640/);
+  assert.equal(problem(1000, 0o600), "");
+  assert.match(problem(1000, 0o640), /chmod 0600/);
+  assert.match(problem(1001, 0o600), /owned by user 1001/);
+  assert.match(findSecretProblem({ uid: 0, mode: 0o640 }, 0) ?? "", /chmod 0600/, "root itself");
 });
 
 test("the mode of a secret behind symlinks is that of the file", async () => {
@@ -94,9 +95,9 @@ test("a file that other users may change is rejected", async () => {
     chmodSync(file, mode);
     await assert.rejects(readTextFile(file), rejected(/other users could change it/));
   }
-  const fault = (uid: number): string => findWritableFault({ uid, mode: 0o644 }, 1000) ?? "";
-  assert.deepEqual([fault(0), fault(1000)], ["", ""]);
-  assert.match(fault(1001), /owned by user 1001, who could change it/);
+  const problem = (uid: number): string => findWritableProblem({ uid, mode: 0o644 }, 1000) ?? "";
+  assert.deepEqual([problem(0), problem(1000)], ["", ""]);
+  assert.match(problem(1001), /owned by user 1001, who could change it/);
 });
 
 test("a public key is taken for its own algorithm", async () => {
@@ -136,7 +137,7 @@ test("a public key is no secret, and a private key is no public key", async () =
   using directory = makeDirectory();
   const { publicPem, privatePem } = makeKeyPair("RS256");
   const file = directory.write("public.pem", publicPem);
-  await assert.rejects(loadKeys([makeSpec({ file })]), rejected(/PEM file.*known to nobody/));
+  await assert.rejects(loadKeys([makeSpec({ file })]), rejected(/PEM file.*must not be public/));
   const wrong = [
     ["private.pem", privatePem, /found PRIVATE KEY/],
     ["both.pem", privatePem + publicPem, /found PRIVATE KEY and PUBLIC KEY/],

@@ -5,7 +5,7 @@
  */
 import { createHash, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readSecretFile, readTextFile } from "../auth-files.ts";
-import { AuthConfigurationError } from "../reasons.ts";
+import { AuthConfigurationError } from "../failures.ts";
 import { type Algorithm, checkPublicKey, HMAC_SECRET_BYTES_MIN } from "./algorithms.ts";
 
 /** Whose tokens a key or a set of keys verifies, and what they are worth. */
@@ -35,7 +35,7 @@ export interface AuthKeySpec extends TokenIssuer {
 /** All keys of one issuer, in one file that the issuer's key rotation changes. */
 export interface KeySetSpec extends TokenIssuer {
   /** Path or URL of a JSON Web Key Set (RFC 7517 §5) of public keys. */
-  readonly place: string;
+  readonly location: string;
   /** An issuer that publishes no usable key has withdrawn all. In a file, that's a mistake. */
   readonly mayBeEmpty?: boolean;
 }
@@ -77,7 +77,7 @@ async function loadSecret(spec: AuthKeySpec): Promise<VerificationKey> {
   if (secret.includes("-----BEGIN")) {
     throw new AuthConfigurationError(
       `auth key "${spec.name}": ${spec.file} is a PEM file; ` +
-        "an HS256 secret must be known to nobody",
+        "an HS256 secret must not be public",
     );
   }
   if (secret.length < HMAC_SECRET_BYTES_MIN) {
@@ -123,10 +123,10 @@ async function loadPublicKey(
   return ready(spec, { key, fingerprint: fingerprintOf(der) });
 }
 
-/** Everything that can be told without the files. @throws AuthConfigurationError naming the key */
+/** The checks that need no files. @throws AuthConfigurationError naming the key */
 export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): void {
   if (specs.length === 0) {
-    throw new AuthConfigurationError("no auth key is configured: nobody could use this node");
+    throw new AuthConfigurationError("no auth key is configured: no client could use this node");
   }
   if (specs.length > AUTH_KEYS_MAX) {
     throw new AuthConfigurationError(`${specs.length} auth keys, the limit is ${AUTH_KEYS_MAX}`);
@@ -139,7 +139,7 @@ export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): voi
     if (spec.issuer === "" || spec.audiences.length === 0 || spec.audiences.includes("")) {
       throw new AuthConfigurationError(`auth key "${spec.name}" needs an issuer and an audience`);
     }
-    if ("place" in spec || spec.keyId === null) continue;
+    if ("location" in spec || spec.keyId === null) continue;
     const identity = JSON.stringify([spec.issuer, spec.algorithm, spec.keyId]);
     const other = identities.get(identity);
     if (other !== undefined) {

@@ -6,7 +6,7 @@ import { createSecretKey } from "node:crypto";
 import jwt from "jsonwebtoken";
 import type { AuthConfig } from "../../config/index.ts";
 import { readSecretFile } from "../auth-files.ts";
-import { AuthConfigurationError } from "../reasons.ts";
+import { AuthConfigurationError } from "../failures.ts";
 
 /** Longer than any request that is made with it may take. */
 const LIFETIME_SECONDS = 30;

@@ -4,9 +4,9 @@
  */
 import { verify as verifyBytes } from "node:crypto";
 import jwt from "jsonwebtoken";
-import { type AuthFailure, reject } from "../reasons.ts";
+import { type AuthFailure, reject } from "../failures.ts";
 import { isAlgorithm, signatureBytes } from "./algorithms.ts";
-import type { CompactToken } from "./compact-token.ts";
+import type { CompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 
 /**
@@ -28,7 +28,7 @@ function isSignedBy(token: CompactToken, key: VerificationKey): boolean {
     });
     return true;
   } catch (error) {
-    // The library's word for "no"; anything else is a fault of ours and must surface.
+    // The library rejected the signature. Any other error is a bug and must propagate.
     if (error instanceof jwt.JsonWebTokenError) return false;
     throw error;
   }

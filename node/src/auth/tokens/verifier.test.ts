@@ -12,8 +12,8 @@ import {
   signToken,
 } from "../../../testing/auth/auth.ts";
 import { limits, makeSecretVerifier, reasonOf } from "../../../testing/auth/verifier.ts";
+import type { AuthFailureReason } from "../failures.ts";
 import { noPolicies, parsePolicies } from "../policies/policies.ts";
-import type { AuthFailureReason } from "../reasons.ts";
 import { type AuthKeySpec, loadKeys } from "./keys.ts";
 import { createVerifier } from "./verifier.ts";
 

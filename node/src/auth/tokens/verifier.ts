@@ -1,9 +1,10 @@
 /**
  * From an Authorization header to an identity with its grants. A verified token is remembered until
- * it expires (token-memory.ts), but its times are asked at every use.
+ * it expires (token-cache.ts), but its validity period is checked at every use.
  */
 import { kvClaimSchema } from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
+import { type AuthFailure, reject } from "../failures.ts";
 import type { KeyGrant } from "../policies/grants.ts";
 import {
   compileClaimGrants,
@@ -12,12 +13,11 @@ import {
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
-import { type AuthFailure, reject } from "../reasons.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
-import { type JsonObject, parseCompactToken } from "./compact-token.ts";
+import { type JsonObject, parseCompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 import { verifySignature } from "./signature.ts";
-import { createTokenMemory } from "./token-memory.ts";
+import { createTokenCache } from "./token-cache.ts";
 
 /** A caller whose token was verified, and everything it may do. */
 export interface VerifiedIdentity extends Identity, ValidityWindow {
@@ -38,7 +38,7 @@ export interface AuthRules {
 export interface VerifierLimits extends ClaimLimits {
   /** Characters of a token; a longer one is not even hashed. */
   readonly tokenCharsMax: number;
-  /** Verified tokens that are remembered; the least recently used one makes room. */
+  /** Maximum number of cached tokens. The least recently used one is evicted. */
   readonly cachedTokensMax: number;
 }
 
@@ -88,7 +88,7 @@ function grantsOfClaim(
   const claim = claims["kv"];
   if (key.grants !== "trusted" || claim === undefined) return [];
   if (!kvClaimChecker.isValid(claim)) {
-    return reject("claimsInvalid", `kv: ${kvClaimChecker.describeFault(claim)}`);
+    return reject("claimsInvalid", `kv: ${kvClaimChecker.describeError(claim)}`);
   }
   const grants = compileClaimGrants(claim);
   return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
@@ -117,7 +117,7 @@ function verifyToken(
 
 /** Verifies under `initial` until `setRules`. Synchronous: it is asked once for each request. */
 export function createVerifier(initial: AuthRules, limits: VerifierLimits): Verifier {
-  const memory = createTokenMemory<VerifiedIdentity>(limits.cachedTokensMax);
+  const memory = createTokenCache<VerifiedIdentity>(limits.cachedTokensMax);
   let rules = initial;
   let cacheHits = 0;
   let cacheMisses = 0;

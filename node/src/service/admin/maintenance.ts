@@ -60,7 +60,7 @@ export class Maintenance {
   #auditAlarms(): readonly Alarm[] {
     const { audit, config } = this.#ports;
     if (audit?.stats().isFailing !== true || config.audit.whenFull === "drop") return [];
-    const remedy = "make room for it, or set audit.whenFull to drop";
+    const remedy = "free up disk space, or set audit.whenFull to drop";
     const message = `the audit log can't be written, so writes are rejected: ${remedy}`;
     return [{ code: "AUDIT_LOG_BLOCKED", message }];
   }

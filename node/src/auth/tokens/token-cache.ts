@@ -1,7 +1,7 @@
 /**
- * Remembers verified tokens: under their SHA-256 digest for as long as there is room, so that no
- * usable token lies in memory, and the headers of the last moments as they came, because a digest
- * costs more than all other checks of a request together. Both are bounded.
+ * A bounded cache of verified tokens. It's keyed by SHA-256 digest, so that no usable token stays
+ * in memory. Recent headers are also kept as they are for a moment, because a digest costs more
+ * than all other checks of a request together.
  */
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
@@ -12,7 +12,7 @@ export const RECENT_HEADERS_MAX = 1024;
 /** How often the owner calls `forgetHeaders`: a memory image shows tokens of this time only. */
 export const RECENT_HEADERS_MS = 10_000;
 
-export interface TokenMemory<T extends ValidityWindow> {
+export interface TokenCache<T extends ValidityWindow> {
   /** What was remembered for `token`, which came in `header`. The caller asks its times. */
   recall(header: string, token: string, nowMs: number): T | undefined;
   remember(token: string, verified: T): void;
@@ -28,8 +28,8 @@ function digestOf(token: string): string {
   return hash("sha256", token, "base64");
 }
 
-/** @param tokensMax the least recently used token makes room; 0: nothing is remembered. */
-export function createTokenMemory<T extends ValidityWindow>(tokensMax: number): TokenMemory<T> {
+/** @param tokensMax beyond it, the least recently used token is evicted; 0 disables the cache */
+export function createTokenCache<T extends ValidityWindow>(tokensMax: number): TokenCache<T> {
   if (tokensMax === 0) {
     const nothing = (): void => {};
     const forget = { forgetAll: nothing, forgetHeaders: nothing };

@@ -16,7 +16,7 @@ import {
 import { ApiError } from "../../service/index.ts";
 import { openAuth } from "../auth.ts";
 import { AUTH_FILE_BYTES_MAX } from "../auth-files.ts";
-import { REFRESH_MS_MAX, REFRESH_MS_MIN } from "./key-set-download.ts";
+import { REFRESH_MS_MAX, REFRESH_MS_MIN } from "./jwks-download.ts";
 
 const pairs = { old: makeKeyPair("ES256"), new: makeKeyPair("ES256") };
 type KeyId = keyof typeof pairs;

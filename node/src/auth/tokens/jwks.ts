@@ -1,17 +1,17 @@
 /**
  * Reads a JSON Web Key Set (RFC 7517 §5), as the API server of Kubernetes and identity providers
- * publish theirs. A set has a key for each purpose and generation of its issuer: what cannot verify
- * a signature is passed over and told; what must never be in a public document rejects the file.
+ * publish theirs. A set has a key for each purpose and generation of its issuer: keys that can't
+ * verify a signature are skipped and logged. A set with a private key is rejected.
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
-import { AuthConfigurationError } from "../reasons.ts";
+import { AuthConfigurationError } from "../failures.ts";
 import { type Algorithm, checkPublicKey, isAlgorithm } from "./algorithms.ts";
-import { isJsonObject, type JsonObject } from "./compact-token.ts";
+import { isJsonObject, type JsonObject } from "./jws.ts";
 import { fingerprintOf, type KeySetSpec, type VerificationKey } from "./keys.ts";
 
 export interface KeySet {
   readonly keys: readonly VerificationKey[];
-  /** Keys that are not used, each with its id or place and why, for the log. */
+  /** Keys that are not used, each with its ID or position and the reason, for the log. */
   readonly skipped: readonly string[];
 }
 
@@ -49,7 +49,7 @@ function findOtherPurpose(jwk: JsonObject): string | null {
   if (keyId === undefined) return null;
   return typeof keyId === "string" && keyId.length <= KEY_ID_CHARS_MAX
     ? null
-    : "its kid is not a short text";
+    : "its kid is not a short string";
 }
 
 function algorithmOf(jwk: JsonObject): PublicAlgorithm | null {
@@ -62,7 +62,7 @@ function importKey(jwk: JsonObject): KeyObject | null {
   try {
     return createPublicKey({ key: jwk, format: "jwk" });
   } catch {
-    // Told to the caller as null: the system's words may repeat the key.
+    // The error is dropped, because its message may contain the key.
     return null;
   }
 }
@@ -74,13 +74,13 @@ function readKey(jwk: JsonObject): { algorithm: PublicAlgorithm; key: KeyObject 
   const algorithm = algorithmOf(jwk);
   if (algorithm === null) return "its type, curve or algorithm is not supported";
   const key = importKey(jwk);
-  if (key === null) return "it is no valid key of its type";
+  if (key === null) return "it is not a valid key of its type";
   return checkPublicKey(algorithm, key) ?? { algorithm, key };
 }
 
 function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
   const reject = (why: string): never => {
-    throw new AuthConfigurationError(`auth key "${spec.name}": ${spec.place} ${why}`);
+    throw new AuthConfigurationError(`auth key "${spec.name}": ${spec.location} ${why}`);
   };
   let document: unknown;
   try {
@@ -96,10 +96,10 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
   const secret = keys.find((key) => key["kty"] === "oct" || secretMembers.some((m) => m in key));
   if (secret === undefined) return keys;
   const what = secret["kty"] === "oct" ? "a secret (oct)" : "a private key";
-  return reject(`holds ${what}: a key set is public, and whoever reads it could sign tokens`);
+  return reject(`holds ${what}: a key set is public, and any reader could sign tokens`);
 }
 
-/** Who the key belongs to and what tells it apart. */
+/** The key's issuer and the fields that identify it. */
 function describe(jwk: JsonObject, position: number): { keyId: string | null; shown: string } {
   const keyId = typeof jwk["kid"] === "string" ? jwk["kid"] : null;
   return { keyId, shown: (keyId ?? `number ${position}`).slice(0, KEY_ID_CHARS_MAX) };
@@ -107,7 +107,7 @@ function describe(jwk: JsonObject, position: number): { keyId: string | null; sh
 
 /** How many keys there may be. @throws AuthConfigurationError naming key and file */
 function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
-  const file = `auth key "${spec.name}": ${spec.place}`;
+  const file = `auth key "${spec.name}": ${spec.location}`;
   if (keys.length === 0 && spec.mayBeEmpty !== true) {
     const why = skipped.length === 0 ? "its list is empty" : skipped.join("; ");
     throw new AuthConfigurationError(`${file} has no key that verifies tokens: ${why}`);

@@ -19,7 +19,7 @@ import {
 } from "../../../testing/auth/auth.ts";
 import { ApiError } from "../../service/api-error.ts";
 import { type Auth, openAuth } from "../auth.ts";
-import { AuthConfigurationError } from "../reasons.ts";
+import { AuthConfigurationError } from "../failures.ts";
 
 const CLUSTER = "https://kubernetes.default.svc";
 const [first, second] = [makeKeyPair("RS256"), makeKeyPair("RS256")];
@@ -150,7 +150,7 @@ test("a node starts without an optional key, and takes it once it is there", asy
   assert.match(log.lines.join(""), /a\.json.*ENOENT/);
   writeFileSync(jwksFile, keySetText(jwk(second, "2")));
   await auth.reload();
-  assert.deepEqual(names(), ["test", "kubernetes/2"], "nobody waits for the broken one");
+  assert.deepEqual(names(), ["test", "kubernetes/2"], "the broken file blocks no other");
   directory.write("a.json", keySetText(jwk(first, "1")), 0o644);
   await auth.reload();
   assert.deepEqual(names(), ["test", "kubernetes/2", "a/1"]);

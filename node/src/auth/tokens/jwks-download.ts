@@ -5,8 +5,8 @@
 import { get, type IncomingMessage } from "node:http";
 import { get as getSecurely } from "node:https";
 import { AUTH_FILE_BYTES_MAX } from "../auth-files.ts";
-import type { FailureLog } from "../failure-log.ts";
-import { AuthConfigurationError } from "../reasons.ts";
+import type { FailureLog } from "../failures.ts";
+import { AuthConfigurationError } from "../failures.ts";
 
 /** A key that the issuer has withdrawn is accepted for this long. */
 export const REFRESH_MS_MAX = 300_000;

@@ -1,6 +1,6 @@
 /**
- * The rules that decide who may do what, in words for administrators: all of them, or those that
- * allow one thing. Pure. It asks the same functions that requests are checked with.
+ * Describes the effective access rules for administrators: all of them, or those that allow one
+ * action. It uses the same functions as request authorization. Pure.
  */
 import type { AccessRules, Claims, KeyInForce, PolicyInForce } from "@kvcluster/protocol";
 import { type AccessQuestion, ApiError, type Deed } from "../../service/index.ts";
@@ -27,21 +27,21 @@ function issuersOf({ match }: CompiledPolicy): readonly string[] {
 const SERVICE_ACCOUNT = "system:serviceaccount:";
 
 /** A mistake that's easily made: the namespace or the name of a service account is left out. */
-function isNobody(subject: string): boolean {
+function isIncompleteServiceAccount(subject: string): boolean {
   return (
     subject.startsWith(SERVICE_ACCOUNT) && !subject.endsWith("*") && subject.split(":").length !== 4
   );
 }
 
-/** Why nobody can match a policy, or null. @param issuers only tokens of these count */
-export function findIdleReason(
+/** Why no token can match a policy, or null. @param issuers only tokens of these count */
+export function findUnmatchableReason(
   policy: CompiledPolicy,
   rules: AuthRules,
   issuers: readonly string[] = issuersOf(policy),
 ): string | null {
   const { iss: _, sub = [], ...others } = policy.match;
   const subjects = [sub].flat();
-  if (subjects.length > 0 && subjects.every(isNobody)) {
+  if (subjects.length > 0 && subjects.every(isIncompleteServiceAccount)) {
     return `a service account is ${SERVICE_ACCOUNT}NAMESPACE:NAME, not ${subjects.join(" or ")}`;
   }
   const [claim] = Object.keys(others);
@@ -87,7 +87,7 @@ function withIssuer(claims: Claims, rules: AuthRules): Claims {
 }
 
 /** @throws ApiError INVALID_PARAMETER for claims that could be of several issuers */
-export function rulesInForce(
+export function effectiveRules(
   rules: AuthRules,
   { deed, as }: AccessQuestion,
 ): Omit<AccessRules, "quotas"> {
@@ -98,7 +98,7 @@ export function rulesInForce(
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
     const grants = policy.grants.filter((grant) => deed === null || allows(grant, deed));
     if (deed !== null && grants.length === 0) return [];
-    const warning = findIdleReason(policy, rules, issuers);
+    const warning = findUnmatchableReason(policy, rules, issuers);
     const { name, match, limits } = policy;
     const shown = { name, match, grants: grants.map(toGrant), limits };
     return [warning === null ? shown : { ...shown, warning }];

@@ -8,8 +8,8 @@ import {
   makeKeyPair,
   makeSecret,
 } from "../../../testing/auth/auth.ts";
-import { AuthConfigurationError } from "../reasons.ts";
-import { KEY_SET_KEYS_MAX, type KeySet, parseKeySet } from "./key-set.ts";
+import { AuthConfigurationError } from "../failures.ts";
+import { KEY_SET_KEYS_MAX, type KeySet, parseKeySet } from "./jwks.ts";
 import type { KeySetSpec } from "./keys.ts";
 
 const spec: KeySetSpec = {
@@ -17,7 +17,7 @@ const spec: KeySetSpec = {
   issuer: ISSUER,
   audiences: [AUDIENCE],
   grants: "policies",
-  place: "/etc/jwks.json",
+  location: "/etc/jwks.json",
 };
 
 function parse(...keys: readonly object[]): KeySet {
@@ -65,8 +65,8 @@ test("keys of another purpose, type or strength are skipped and reported", () =>
     [{ ...rsa.publicJwk, alg: "ES256" }, /ES256 needs a key on prime256v1/],
     [{ ...p256.publicJwk, alg: "ES384" }, /ES384 needs a key on secp384r1/],
     [{ ...p256.publicJwk, alg: "RS256" }, /RS256 needs an RSA key/],
-    [{ ...rsa.publicJwk, kid: 7 }, /kid is not a short text/],
-    [{ ...rsa.publicJwk, kid: "x".repeat(257) }, /kid is not a short text/],
+    [{ ...rsa.publicJwk, kid: 7 }, /kid is not a short string/],
+    [{ ...rsa.publicJwk, kid: "x".repeat(257) }, /kid is not a short string/],
     [jwkOf(weak), /at least 2048 bits, this has 1024/],
     // With the exponent 1, a signature is the padded hash: anyone can sign.
     [{ ...rsa.publicJwk, e: "AQ" }, /exponent/],
@@ -74,8 +74,8 @@ test("keys of another purpose, type or strength are skipped and reported", () =>
     [jwkOf(generateKeyPairSync("x25519").publicKey), /not supported/],
     [jwkOf(generateKeyPairSync("ed448").publicKey), /not supported/],
     [{ kty: "LATTICE", kid: "new" }, /new: .*not supported/],
-    [{ kty: "RSA", n: "AQAB" }, /no valid key/],
-    [{ ...p256.publicJwk, y: p256.publicJwk["x"] }, /no valid key/],
+    [{ kty: "RSA", n: "AQAB" }, /not a valid key/],
+    [{ ...p256.publicJwk, y: p256.publicJwk["x"] }, /not a valid key/],
   ];
   for (const [jwk, message] of cases) {
     const { keys, skipped } = parse(jwk, { ...p256.publicJwk, kid: "good" });

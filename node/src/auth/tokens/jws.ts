@@ -2,7 +2,7 @@
  * Takes a compact JWS (RFC 7515 §7.1) apart, strictly: one spelling per token, nothing in the
  * header that could bring a key along. Nothing read here is believed before it is verified.
  */
-import { type AuthFailure, reject } from "../reasons.ts";
+import { type AuthFailure, reject } from "../failures.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -40,13 +40,13 @@ function parseObject(part: string): JsonObject | null {
     const value: unknown = JSON.parse(decoder.decode(bytes));
     return isJsonObject(value) ? value : null;
   } catch {
-    // Not UTF-8 or not JSON: told to the caller as null, which rejects the token.
+    // Not UTF-8 or not JSON: the caller rejects the token.
     return null;
   }
 }
 
-/** What is wrong with a header, or null. `jwk`, `jku`, `x5u`, `x5c` are never looked at. */
-function findHeaderFault(header: JsonObject): string | null {
+/** What is wrong with a header, or null. `jwk`, `jku`, `x5u`, `x5c` are ignored. */
+function findHeaderProblem(header: JsonObject): string | null {
   const { alg, kid, typ } = header;
   if (typeof alg !== "string") return "alg is not a string";
   // RFC 7515 §4.1.11: an extension that is not understood must reject the token; none is.
@@ -75,8 +75,8 @@ export function parseCompactToken(token: string, charsMax: number): CompactToken
   if (header === null) return reject("tokenMalformed", "the header is not a JSON object");
   if (claims === null) return reject("tokenMalformed", "the payload is not a JSON object");
   if (signature === null) return reject("tokenMalformed", "the signature is not base64url");
-  const fault = findHeaderFault(header);
-  if (fault !== null) return reject("tokenMalformed", fault);
+  const problem = findHeaderProblem(header);
+  if (problem !== null) return reject("tokenMalformed", problem);
   return {
     type: "token",
     algorithm: String(header["alg"]),

@@ -1,15 +1,14 @@
 /**
- * The one place where a request is let in: implements the Authorizer port over verified tokens.
- * Default deny. It responds with codes of the error table only; the reason goes to log and metrics.
+ * Implements the `Authorizer` port over verified tokens. Access is denied by default. Callers get
+ * only an error code; the reason goes to the log and the metrics.
  */
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
-import type { Authorizer, KeyRange, Need } from "../../service/index.ts";
-import { ApiError } from "../../service/index.ts";
-import type { FailureLog } from "../failure-log.ts";
-import type { AuthFailure, AuthFailureReason } from "../reasons.ts";
-import type { VerifiedIdentity, Verifier } from "../tokens/verifier.ts";
-import { allowsEverything, allowsKey, allowsRange, toGrant } from "./grants.ts";
-import { rulesInForce } from "./rules-in-force.ts";
+import type { Authorizer, KeyRange, Need } from "../service/index.ts";
+import { ApiError } from "../service/index.ts";
+import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
+import { effectiveRules } from "./policies/effective-rules.ts";
+import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
+import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
 
 /** The code for a reason: a caller learns no more than this. */
 const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
@@ -63,7 +62,7 @@ function findMissing(identity: VerifiedIdentity, need: Need): string | null {
   if (verb === "admin") {
     return allowsEverything(grants, verb) ? null : 'needs "admin" on the empty prefix';
   }
-  // A need without a range would be granted to everybody; no request has one.
+  // Without a range, any token would pass. No request should get here.
   if (ranges.length === 0) return `needs "${verb}", but names no key`;
   const rejected = ranges.find((range) =>
     range.end === null
@@ -73,7 +72,7 @@ function findMissing(identity: VerifiedIdentity, need: Need): string | null {
   return rejected === undefined ? null : `needs "${verb}" on ${showRange(rejected)}`;
 }
 
-/** Authorizes with `verifier`; rejections are counted and told to `failures`. */
+/** Authorizes with `verifier`; rejections are reported to `failures`. */
 export function createTokenAuthorizer(options: {
   readonly verifier: Verifier;
   readonly failures: FailureLog;
@@ -81,7 +80,7 @@ export function createTokenAuthorizer(options: {
 }): Authorizer<VerifiedIdentity> {
   const { verifier, failures, nowMs } = options;
   const forbid = (identity: VerifiedIdentity, verb: Verb, missing: string): never => {
-    // The caller is told which key; the log is not: keys are nobody else's business.
+    // The error names the key, but the log doesn't: keys may be confidential.
     const detail = `needs "${verb}"`;
     failures.record({ reason: "verbMissing", detail, subject: identity.subject });
     throw new ApiError("FORBIDDEN", `This token ${missing}.`);
@@ -113,7 +112,7 @@ export function createTokenAuthorizer(options: {
       }
     },
     allows: (identity, need) => findMissing(identity, need) === null,
-    rules: (question) => rulesInForce(verifier.rules, question),
+    rules: (question) => effectiveRules(verifier.rules, question),
     accessOf(identity) {
       const { notAfterMs, grants } = identity;
       if (grants.length === 0) forbid(identity, "read", "grants nothing");

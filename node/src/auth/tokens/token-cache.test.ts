@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createTokenMemory, RECENT_HEADERS_MAX } from "./token-memory.ts";
+import { createTokenCache, RECENT_HEADERS_MAX } from "./token-cache.ts";
 
 function verified(notAfterMs: number) {
   return { notBeforeMs: 0, notAfterMs };
 }
 
 test("a remembered token is recalled from its digest, then from its header", () => {
-  const memory = createTokenMemory(10);
+  const memory = createTokenCache(10);
   const alice = verified(1e9);
   memory.remember("alice", alice);
   for (let i = 0; i < 3; i += 1) assert.equal(memory.recall("Bearer alice", "alice", 1), alice);
@@ -17,7 +17,7 @@ test("a remembered token is recalled from its digest, then from its header", () 
 });
 
 test("what is forgotten is gone from both", () => {
-  const memory = createTokenMemory(10);
+  const memory = createTokenCache(10);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);
   memory.forgetAll();
@@ -26,7 +26,7 @@ test("what is forgotten is gone from both", () => {
 });
 
 test("a token that left the digests is forgotten with the recent headers", () => {
-  const memory = createTokenMemory(1);
+  const memory = createTokenCache(1);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);
   memory.remember("bob", verified(1e9));
@@ -38,7 +38,7 @@ test("a token that left the digests is forgotten with the recent headers", () =>
 
 test("more recent headers than fit are dropped, and come back from their digests", () => {
   const count = RECENT_HEADERS_MAX * 2 + 1;
-  const memory = createTokenMemory(count);
+  const memory = createTokenCache(count);
   const all = Array.from({ length: count }, (_, i) => ({ ...verified(1e9), i }));
   for (const [i, one] of all.entries()) memory.remember(`t${i}`, one);
   for (let round = 0; round < 2; round += 1) {
@@ -49,7 +49,7 @@ test("more recent headers than fit are dropped, and come back from their digests
 });
 
 test("an expired token is given once more, for its rejection, and then gone", () => {
-  const memory = createTokenMemory(10);
+  const memory = createTokenCache(10);
   memory.remember("alice", verified(100));
   assert.notEqual(memory.recall("Bearer alice", "alice", 100), undefined);
   assert.equal(memory.size(), 0);
@@ -57,7 +57,7 @@ test("an expired token is given once more, for its rejection, and then gone", ()
 });
 
 test("a cache of size 0 keeps nothing", () => {
-  const memory = createTokenMemory(0);
+  const memory = createTokenCache(0);
   memory.remember("alice", verified(1e9));
   assert.equal(memory.recall("Bearer alice", "alice", 1), undefined);
   assert.equal(memory.size(), 0);
