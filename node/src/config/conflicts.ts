@@ -13,7 +13,7 @@ export interface Conflict {
 /** [smaller, larger]: the first must not exceed the second. */
 const ordered: readonly (readonly [string, string])[] = [
   ["timeouts.requestDefaultMs", "timeouts.requestMaxMs"],
-  ["limits.bodyBytesMax", "limits.uploadBytesMax"],
+  ["limits.bodyBytesMax", "limits.memoryBudgetBytes"],
 ];
 
 function orderProblems(config: Settings): Conflict[] {

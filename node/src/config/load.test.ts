@@ -330,8 +330,7 @@ test("the reference names every setting with its default and environment name", 
 test("with little memory the defaults of queues and caches are smaller, and still fit", () => {
   const mebibyte = 1_048_576;
   const budgetOf = ({ limits, raft, replica, peers, storage }: Config): number =>
-    limits.responseBytesMax +
-    limits.uploadBytesMax +
+    limits.memoryBudgetBytes +
     raft.uncommittedBytesMax +
     raft.cacheBytesMax +
     replica.inboxBytesMax +
@@ -348,9 +347,9 @@ test("with little memory the defaults of queues and caches are smaller, and stil
   assert.deepEqual(load({ memoryBytes: 8192 * mebibyte }), load({}));
   const env = { KVCLUSTER_MEMORY_BYTES: `${512 * mebibyte}` };
   assert.deepEqual({ ...load({ env }), memoryBytes: 0 }, small);
-  const set = { KVCLUSTER_LIMITS_RESPONSE_BYTES_MAX: `${200 * mebibyte}` };
+  const set = { KVCLUSTER_LIMITS_MEMORY_BUDGET_BYTES: `${200 * mebibyte}` };
   const chosen = load({ memoryBytes: 512 * mebibyte, env: set });
-  assert.equal(chosen.limits.responseBytesMax, 200 * mebibyte, "what was set is taken");
+  assert.equal(chosen.limits.memoryBudgetBytes, 200 * mebibyte, "what was set is taken");
 });
 
 test("with TLS, fewer connections are accepted by default", () => {

@@ -16,9 +16,7 @@ interface MemoryPart {
 }
 
 const parts: Readonly<Record<string, MemoryPart>> = {
-  // A response exists twice while it waits: as text, and as bytes that the socket has yet to take.
-  "limits.responseBytesMax": { divisor: 16, min: 16 * mebibyte },
-  "limits.uploadBytesMax": { divisor: 16, min: 8 * mebibyte },
+  "limits.memoryBudgetBytes": { divisor: 4, min: 64 * mebibyte },
   // A stranger's TLS handshake can take 250 KB, and a plain connection takes 20.
   "limits.connectionsMax": { divisor: mebibyte / 4, divisorWithTls: mebibyte, min: 256 },
   "storage.blockCacheBytes": { divisor: 32, min: 4 * mebibyte },

@@ -147,14 +147,11 @@ const limitsSchema = section({
       "One client can have four fifths of them.",
     { min: 1, max: 1_000_000, default: 20_000, unit: "count" },
   ),
-  uploadBytesMax: bytes(
-    "Maximum memory for bodies of response requests, uploads in progress included. " +
-      "Beyond it, requests are OVERLOADED.",
-    { min: mebibyte, max: 64 * gibibyte, default: 128 * mebibyte },
-  ),
-  responseBytesMax: bytes(
-    "Maximum memory for unread responses above 64 KiB. Beyond it, requests get OVERLOADED.",
-    { min: mebibyte, max: 64 * gibibyte, default: 256 * mebibyte },
+  memoryBudgetBytes: bytes(
+    "Memory for request bodies, unread responses, watch events, open streams and reads in " +
+      "progress, over all APIs. Each kind of use and each client has a guaranteed share. " +
+      "Requests that don't fit get OVERLOADED.",
+    { min: 4 * mebibyte, max: 256 * gibibyte, default: gibibyte },
   ),
   watchesMax: number("Maximum number of open watches.", {
     min: 1,

@@ -8,7 +8,7 @@ import type { ClientLimitName } from "@kvcluster/protocol";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
-import type { AuditStats, WatchStats } from "../service/index.ts";
+import type { AuditStats, MemoryUsage, WatchStats } from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";
 
 export type MetricUnit = "seconds" | "bytes" | "entries" | "items" | "boolean" | "info";
@@ -43,6 +43,7 @@ export interface Snapshot {
   readonly auth: AuthStats;
   readonly encryption: EncryptionStats | null;
   readonly watches: WatchStats;
+  readonly memory: readonly MemoryUsage[];
   /** null: there is no audit log. */
   readonly audit: AuditStats | null;
   /** Requests rejected because their client was at its limit. */

@@ -20,6 +20,7 @@ import {
 } from "./duration-histogram.ts";
 import { LeaderLog } from "./leader-log.ts";
 import { leaseMetrics } from "./lease-metrics.ts";
+import { memoryMetrics } from "./memory-metrics.ts";
 import { MetricHistory } from "./metric-ring.ts";
 import type { MetricsPage } from "./metrics-server.ts";
 import { peerMetrics } from "./peer-metrics.ts";
@@ -44,6 +45,7 @@ export interface MetricsSources {
   /** null when there is no key ring. */
   readonly encryption: () => EncryptionStats | null;
   readonly watches: () => WatchStats;
+  readonly memory: () => Snapshot["memory"];
   readonly limited: () => Snapshot["limited"];
   readonly audit: () => Snapshot["audit"];
 }
@@ -80,6 +82,7 @@ const pulledGroups: readonly { readonly title: string; readonly metrics: PulledM
   { title: "Consensus and store", metrics: [...replicaMetrics] },
   { title: "Leases", metrics: [...leaseMetrics] },
   { title: "Watches", metrics: [...watchMetrics] },
+  { title: "Memory budget", metrics: [...memoryMetrics] },
   { title: "Peers", metrics: [...peerMetrics] },
   { title: "Access", metrics: [...accessMetrics] },
   { title: "Encryption", metrics: [...encryptionMetrics] },
@@ -113,6 +116,7 @@ function takeSnapshot(sources: MetricsSources): Snapshot {
     auth: sources.auth(),
     encryption: sources.encryption(),
     watches: sources.watches(),
+    memory: sources.memory(),
     limited: sources.limited(),
     audit: sources.audit(),
   };

@@ -130,6 +130,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     auth: () => auth.stats(),
     encryption: () => encryption.stats(),
     watches: () => service.watches.stats(),
+    memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
     audit: () => audit?.stats() ?? null,
   });
@@ -198,6 +199,7 @@ async function serveReason(
     auth: () => auth.stats(),
     encryption: () => null,
     watches: () => service.watches.stats(),
+    memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
     audit: () => audit?.stats() ?? null,
   });

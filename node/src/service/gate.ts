@@ -28,7 +28,7 @@ import type {
 } from "./authorization.ts";
 import type { IdempotentRequest } from "./kv/idempotency.ts";
 import { rejectionOf } from "./kv/writes.ts";
-import type { ReadTurns } from "./limits/read-turns.ts";
+import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
 import type { Consistency, ReplicaPort } from "./replica/port.ts";
 
@@ -71,14 +71,14 @@ export interface GatePorts {
   readonly authorizer: Authorizer;
   /** null: nothing is recorded. */
   readonly audit: Audit | null;
-  readonly turns: ReadTurns;
+  readonly turns: TaskQueue;
 }
 
 export class Gate {
   readonly #node: NodeService;
   readonly #authorizer: Authorizer;
   readonly #audit: Audit | null;
-  readonly #turns: ReadTurns;
+  readonly #turns: TaskQueue;
   /**
    * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
    */

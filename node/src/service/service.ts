@@ -20,11 +20,10 @@ import { Transactions } from "./kv/transactions.ts";
 import { Leases } from "./lease/leases.ts";
 import { Locks } from "./lease/locks.ts";
 import { Clients, type ClientsPorts } from "./limits/clients.ts";
-import { PageSlots, pageSlotsFor } from "./limits/page-slots.ts";
+import { MemoryBudget } from "./limits/memory-budget.ts";
 import { Quotas } from "./limits/quotas.ts";
-import { ReadTurns } from "./limits/read-turns.ts";
-import { UploadBudget } from "./limits/upload-budget.ts";
-import { WatchRoom } from "./limits/watch-room.ts";
+import { Scheduler } from "./limits/scheduler.ts";
+import { WatchBuffers } from "./limits/watch-buffers.ts";
 import type { Sealer } from "./sealer.ts";
 import { Freshness } from "./watch/freshness.ts";
 import { Watches } from "./watch/watches.ts";
@@ -92,36 +91,35 @@ export class Service {
   readonly security: Security;
   readonly health: Health;
   readonly facts: PublicFacts;
-  /** For what watches and backups send: hundreds of them must not hold up everything else. */
-  readonly writeTurns: ReadTurns = new ReadTurns();
-  /** For long JSON bodies and answers, which would wait behind each busy watch for each piece. */
-  readonly jsonTurns: ReadTurns = new ReadTurns();
-  readonly watchRoom: WatchRoom;
-  /** Requests in memory, of every API. */
-  readonly uploads: UploadBudget;
+  /** Every API runs its long synchronous work here, so that Raft's heartbeats aren't delayed. */
+  readonly scheduler: Scheduler = new Scheduler();
+  /** Every API reserves the memory of its requests and responses here. */
+  readonly memory: MemoryBudget;
+  readonly watchBuffers: WatchBuffers;
 
   constructor(ports: ServicePorts) {
     const { node, authorizer, sealer, config } = ports;
-    const turns = new ReadTurns();
+    const { limits } = config;
+    this.memory = new MemoryBudget(limits);
+    this.watchBuffers = new WatchBuffers(this.memory);
+    const turns = this.scheduler.reads;
     const gate = new Gate(node, { authorizer, audit: ports.audit ?? null, turns });
     this.gate = gate;
-    const { limits } = config;
     const { requestsInFlightMax } = limits;
     const nowMs = (): number => performance.now();
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
     this.quotas = new Quotas(ports.usage ?? noUsage);
     const writer = new OnceWriter(sealer, turns, this.quotas);
     this.leases = new Leases(gate, { writer, limits, clients: this.clients });
-    const pages = new PageSlots(pageSlotsFor(limits));
+    const { memory, quotas } = this;
+    const { pages } = memory;
     const shared = { sealer, writer, turns, limits, pages, leases: this.leases };
     this.keys = new Keys(gate, shared);
-    this.transactions = new Transactions(gate, { ...shared, quotas: this.quotas });
+    this.transactions = new Transactions(gate, { ...shared, quotas, memory });
     this.freshness = new Freshness(node, config);
     const { clients, freshness, keys, transactions } = this;
     this.watches = new Watches({ node, gate, turns, sealer, limits, clients, freshness });
     this.locks = new Locks(gate, { keys, transactions, writer, watches: this.watches });
-    this.uploads = new UploadBudget(limits.uploadBytesMax);
-    this.watchRoom = new WatchRoom(limits.responseBytesMax);
     const queries = new MemberQueries(gate, ports.peers ?? noPeers);
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
     this.maintenance = new Maintenance(gate, ports);

@@ -59,7 +59,7 @@ test(
 );
 
 const MIB = 1_048_576;
-const LARGER = { valueBytesMax: 20 * MIB, bodyBytesMax: 30 * MIB, uploadBytesMax: 60 * MIB };
+const LARGER = { valueBytesMax: 20 * MIB, bodyBytesMax: 30 * MIB, memoryBudgetBytes: 256 * MIB };
 const LOWERED = { valueBytesMax: MIB, bodyBytesMax: 4 * MIB };
 
 test(

@@ -89,7 +89,7 @@ test("clients that read none of their responses are cut", { timeout: 180_000 }, 
     requestDefaultMs: 3_000,
     requestMaxMs: 3_000,
   };
-  const own = await startTarget({ timeouts, limits: { responseBytesMax: 8_000_000 } });
+  const own = await startTarget({ timeouts, limits: { memoryBudgetBytes: 32_000_000 } });
   const value = "v".repeat(1_000_000);
   assert.equal((await own.send("/v1/kv/big", { method: "PUT", body: value })).status, 201);
   const get = `GET /v1/kv/big HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n\r\n`;
@@ -156,7 +156,7 @@ test("held connections on the metrics port do not keep the probes out", DEADLINE
 test("unfinished uploads share one memory budget, and it is free again", DEADLINE, async (t) => {
   const own = await startTarget({
     timeouts: { headersMs: 800, bodyMs: 5_000 },
-    limits: { uploadBytesMax: 8_000_000 },
+    limits: { memoryBudgetBytes: 32_000_000 },
   });
   const length = `Content-Length: 1000000\r\n`;
   const upload = `PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n`;

@@ -34,7 +34,7 @@ async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {
 /** The client's window is full, in the first part of the response. */
 async function awaitFirstPart({ service }: TestEtcd): Promise<void> {
   for (let turns = 0; turns < 50; await turn()) {
-    turns = Math.abs(service.watchRoom.bytes - VALUE_BYTES) < 100 ? turns + 1 : 0;
+    turns = Math.abs(service.watchBuffers.bytes - VALUE_BYTES) < 100 ? turns + 1 : 0;
   }
 }
 
@@ -64,7 +64,7 @@ test("a compaction in the middle of a long response resets the call", async (t) 
   const compacted = { type: "failed", code: "REVISION_COMPACTED", revision: 1 };
   t.mock.method(etcd.node.memory.reader, "getAt", () => compacted);
   assert.equal(await call.next().catch(() => null), null);
-  assert.deepEqual([(await call.ended).status, etcd.service.watchRoom.bytes], [-1, 0]);
+  assert.deepEqual([(await call.ended).status, etcd.service.watchBuffers.bytes], [-1, 0]);
 });
 
 test("a revision that no client could read ends its watch, and says what to do", async (t) => {

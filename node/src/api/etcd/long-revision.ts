@@ -25,13 +25,13 @@ export interface LongRevision {
 /** Nothing else may be sent on the call until this ends. @throws ApiError, GrpcError */
 export async function sendLongRevision(
   { head, changes, prevKv }: LongRevision,
-  { client, service }: Pick<Call, "client" | "service">,
+  { client, owner, service }: Pick<Call, "client" | "owner" | "service">,
 ): Promise<void> {
   const encode = async (change: Change): Promise<Uint8Array> => {
     if (client.destroyed) throw hasLeft();
     const events: Event[] = [];
     await addEvent(events, change, prevKv);
-    return await service.writeTurns.run(() => WatchResponse.encode({ ...noResponse, events }));
+    return await service.scheduler.sends.run(() => WatchResponse.encode({ ...noResponse, events }));
   };
   const first = WatchResponse.encode(head);
   const measured: { readonly change: Change; readonly bytes: number }[] = [];
@@ -48,17 +48,17 @@ export async function sendLongRevision(
   try {
     await client.write(first);
     for (const { change, bytes } of measured) {
-      await service.watchRoom.await(client, bytes);
+      await service.watchBuffers.reserve(client, owner, bytes);
       const part = await encode(change);
       if (part.length !== bytes) throw new Error("a compaction has removed a previous value");
       await client.write(part);
-      service.watchRoom.leave(client);
+      service.watchBuffers.release(client);
     }
   } catch (error) {
     // The client discards half a message, and watches again from the same revision.
     client.destroy();
     throw error;
   } finally {
-    service.watchRoom.leave(client);
+    service.watchBuffers.release(client);
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeResponse } from "@kvcluster/protocol/etcd";
 import { bytes } from "../../../testing/api/grpc/requests.ts";
-import { ReadTurns } from "../../service/limits/read-turns.ts";
+import { Scheduler } from "../../service/limits/scheduler.ts";
 import { encodeRange } from "./ranges.ts";
 
 test("a long list is encoded piece by piece, and is one message", async (t) => {
@@ -14,7 +14,7 @@ test("a long list is encoded piece by piece, and is one message", async (t) => {
   }));
   const header = { clusterId: 1n, memberId: 2n, revision: 3n, raftTerm: 4n };
   const response = { header, kvs, more: true, count: 9_000n };
-  const turns = new ReadTurns();
+  const turns = new Scheduler().reads;
   const pieces = t.mock.method(turns, "run").mock;
   const encoded = await encodeRange(response, turns);
   assert.equal(pieces.callCount(), 3);

@@ -15,7 +15,7 @@ import type {
   KeyRange,
   Position,
   RangePage,
-  ReadTurns,
+  TaskQueue,
 } from "../../service/index.ts";
 import {
   type Call,
@@ -34,8 +34,8 @@ import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts"
 
 /** What a key takes in memory beside its bytes. */
 const KEY_OVERHEAD_BYTES = 256;
-/** So many of the longest responses fit in the memory for responses. */
-const RESPONDS_AT_LEAST = 8;
+/** One response can take 1/32 of the memory budget, so that several fit at a time. */
+const BUDGET_DIVISOR = 32;
 
 /** What a client asks for, beside the keys. */
 type Shape = Pick<
@@ -261,7 +261,7 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
     if (addedBytes < 0) call.release(-addedBytes);
     else call.hold(addedBytes);
     bytes += addedBytes;
-    if (bytes > call.limits.responseBytesMax / RESPONDS_AT_LEAST) throw tooLong(bytes);
+    if (bytes > call.limits.memoryBudgetBytes / BUDGET_DIVISOR) throw tooLong(bytes);
   }
   const last = kvs.at(-1);
   if (!more || last === undefined)
@@ -336,7 +336,7 @@ export async function respondToRange(request: RangeRequest, call: Call): Promise
 const KEYS_PER_TURN = 2_000;
 
 /** Encoded messages that follow each other are one, with the lists of all. */
-export async function encodeRange(response: RangeResponse, turns: ReadTurns): Promise<Uint8Array> {
+export async function encodeRange(response: RangeResponse, turns: TaskQueue): Promise<Uint8Array> {
   const { kvs, ...about } = response;
   if (kvs.length <= KEYS_PER_TURN) return RangeResponse.encode(response);
   const pieces = [RangeResponse.encode({ ...about, kvs: [] })];
@@ -403,7 +403,7 @@ async function streamRange(
 
 export const rangeMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], respondToRange, {
-    encode: (response, { service }) => encodeRange(response, service.jsonTurns),
+    encode: (response, { service }) => encodeRange(response, service.scheduler.bodies),
   }),
   // It ends by itself, unless its client doesn't read.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {

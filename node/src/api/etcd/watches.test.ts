@@ -63,7 +63,7 @@ test("no other watch begins between the parts of a revision", async () => {
   const parts = { startRevision: header?.revision ?? 0n, prevKv: true, fragment: true };
   const call = watch(etcd);
   await call.send(watchOf("a", "b", parts)).next();
-  while (etcd.service.watchRoom.bytes < 1_400_000) await turn();
+  while (etcd.service.watchBuffers.bytes < 1_400_000) await turn();
   call.send(watchOf("b", ""));
   while (etcd.service.watches.count < 2) await turn();
   for (let i = 0; i < 10; i += 1) await turn();
@@ -89,7 +89,7 @@ test("a watch that is canceled between the parts of a revision gets the rest", a
   await call.send(watchOf("z", "", { progressNotify: true })).next();
   const parts = { startRevision: header?.revision ?? 0n, prevKv: true, fragment: true };
   await call.send(watchOf("a", "b", parts)).next();
-  while (etcd.service.watchRoom.bytes < 1_400_000) await turn();
+  while (etcd.service.watchBuffers.bytes < 1_400_000) await turn();
   for (let i = 0; i < 10; i += 1) await turn();
   // The quiet watch would report its progress now.
   t.mock.timers.tick(6_000);

@@ -250,25 +250,25 @@ class WatchStream {
         if (isSplit && !fragment) {
           const end = changes.findLastIndex((one) => one.revision === revision) + 1;
           events.length = 0;
-          service.watchRoom.leave(client);
+          service.watchBuffers.release(client);
           await this.#sendLong(receiver, changes.slice(first, end), revision);
           first = end;
           continue;
         }
         // Thousands of streams must not delay heartbeats. Another watch may have the ID by then.
-        await service.writeTurns.run(() => {
+        await service.scheduler.sends.run(() => {
           if (!goesOn()) return undefined;
           const response = { ...this.#responseOf(id, revision), events, fragment: isSplit };
           this.#isInRevision = isSplit;
           return this.#send(response);
         });
-        service.watchRoom.leave(client);
+        service.watchBuffers.release(client);
         first += events.length;
       }
     } finally {
       // After a failure. The client discards the parts, and watches again from that revision.
       if (this.#isInRevision) client.destroy();
-      service.watchRoom.leave(client);
+      service.watchBuffers.release(client);
     }
   }
 
@@ -278,7 +278,7 @@ class WatchStream {
     changes: readonly Change[],
     first: number,
   ): Promise<Event[]> {
-    const { client, service } = this.#call;
+    const { client, owner, service } = this.#call;
     let events: Event[] = [];
     let bytes = 0;
     for (let at = first, change = changes[at]; change !== undefined; change = changes[at]) {
@@ -287,7 +287,7 @@ class WatchStream {
       if (!this.#hold(bytes)) {
         // Nothing is kept meanwhile: it's read again.
         events = [];
-        await service.watchRoom.await(client, bytes);
+        await service.watchBuffers.reserve(client, owner, bytes);
         for (const one of changes.slice(first, at)) await addEvent(events, one, prevKv);
       }
       const canEnd = fragment || changes[at]?.revision !== change.revision;
@@ -310,9 +310,8 @@ class WatchStream {
   /** Clients that don't read must not fill the memory. @returns whether there's room now */
   #hold(bytes: number): boolean {
     if (bytes <= SMALL_BYTES_MAX) return true;
-    const { client, service } = this.#call;
-    service.watchRoom.leave(client);
-    return service.watchRoom.enter(client, bytes);
+    const { client, owner, service } = this.#call;
+    return service.watchBuffers.tryReserve(client, owner, bytes);
   }
 
   /** One response is for all who asked before: a client that doesn't read gets no pile of them. */

@@ -29,7 +29,7 @@ import { makeEtcd, makeServer, type TestEtcd } from "../../../testing/api/grpc/e
 import { bytes, putOf, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
 import { makeDirectory } from "../../../testing/auth/auth.ts";
-import { ReadTurns } from "../../service/index.ts";
+import { TaskQueue } from "../../service/index.ts";
 
 const KV = "etcdserverpb.KV";
 const ranges = [RangeRequest, RangeResponse] as const;
@@ -137,7 +137,7 @@ test("a contender that loses its connection makes room, also with an audit log",
 
 test("answers that nobody reads take no more memory than they may", async () => {
   await using etcd = await makeEtcd(
-    "--limits.responseBytesMax=1048576",
+    "--limits.memoryBudgetBytes=4194304",
     "--timeouts.shutdownGraceMs=0",
   );
   await put(etcd, "a", "1".repeat(500_000));
@@ -167,8 +167,8 @@ test("strangers take no memory from those who have a token", async () => {
 
 test("requests on a stream take turns, but not behind the events of watches", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
-  t.mock.method(etcd.service.writeTurns, "run", () => new Promise(() => undefined));
-  const turns = t.mock.method(ReadTurns.prototype, "run").mock;
+  t.mock.method(etcd.service.scheduler.sends, "run", () => new Promise(() => undefined));
+  const turns = t.mock.method(TaskQueue.prototype, "run").mock;
   const call = etcd.call("etcdserverpb.Watch/Watch", [unread, unread]);
   for (let i = 0; i < 100; i += 1) call.send(Buffer.alloc(0));
   await call.end().next();

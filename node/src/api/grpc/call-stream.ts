@@ -1,5 +1,5 @@
 /** The messages of one call, on its HTTP/2 stream. */
-import type { UploadBudget } from "../../service/index.ts";
+import type { MemoryBudget, MemoryClient } from "../../service/index.ts";
 import type { Client, Messages } from "../rpc/index.ts";
 import { hasLeft, statusCodes } from "../rpc/index.ts";
 import { MessageReader, prefixOf } from "./framing.ts";
@@ -21,15 +21,19 @@ function percentEncode(text: string): string {
 export interface Intake {
   readonly messageBytesMax: number;
   /** A message counts from its arrival until the next one is read, or the call is released. */
-  readonly budget: UploadBudget;
+  readonly budget: MemoryBudget;
 }
 
 export class CallStream implements StreamListener, Messages, Client {
   destroyed = false;
   /** Bytes of the messages that were read and sent. */
   bytes = 0;
+  /** The client that its memory is charged to. Set by the server before any message arrives. */
+  owner: MemoryClient = null;
+  /** Reserved for the open stream itself. Set by `OpenStreams`. */
+  streamBytes = 0;
   readonly #stream: ServerStream;
-  readonly #budget: UploadBudget;
+  readonly #budget: MemoryBudget;
   readonly #reader: MessageReader;
   readonly #onClosed: () => void;
   #heldBytes = 0;
@@ -115,7 +119,7 @@ export class CallStream implements StreamListener, Messages, Client {
   received(piece: Buffer): void {
     if (this.#isReleased || this.#failure !== null) return;
     try {
-      this.#budget.reserve(this.#heldBytes, piece.length);
+      this.#budget.uploads.reserve(this.owner, piece.length, this.#heldBytes);
       this.#heldBytes += piece.length;
       this.#reader.append(piece);
     } catch (error) {
@@ -162,7 +166,7 @@ export class CallStream implements StreamListener, Messages, Client {
   }
 
   #keepOnly(bytes: number): void {
-    this.#budget.release(this.#heldBytes - bytes);
+    this.#budget.uploads.release(this.owner, this.#heldBytes - bytes);
     this.#heldBytes = bytes;
   }
 }

@@ -126,7 +126,7 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
   await using etcd = await makeEtcd(
     "--limits.pageItemsMax=3",
     "--limits.pageItemsDefault=3",
-    "--limits.responseBytesMax=1048576",
+    "--limits.memoryBudgetBytes=4194304",
   );
   // Six of these values fit into a response.
   const keys = [..."abcdefghijklmnopqrst"];

@@ -7,9 +7,7 @@ import {
   type ApiLog,
   type Identity,
   limitErrorLines,
-  ReadTurns,
   type Service,
-  UploadBudget,
 } from "../../service/index.ts";
 import type { Call, Messages, Method, Methods } from "../rpc/index.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes, toGrpcError } from "../rpc/index.ts";
@@ -17,7 +15,7 @@ import { CallStream, type Intake } from "./call-stream.ts";
 import { encodeHeaders, type ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
-import { OpenStreams, STREAM_BYTES } from "./open-streams.ts";
+import { OpenStreams } from "./open-streams.ts";
 import { withReflection } from "./reflection.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
@@ -44,8 +42,6 @@ const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER
 const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
 /** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
 const STREAM_OVERHEAD_BYTES = 8 * 1024;
-/** Tokens and names of all who log in at the same time. */
-const STRANGERS_BYTES_MAX = 1024 * 1024;
 
 /** What people use here, by the beginning of a path that only etcd has. */
 const insteadOf: readonly (readonly [string, string])[] = [
@@ -144,21 +140,20 @@ export class GrpcServer {
     const { service, limits } = setup;
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
     this.#methods = new Map(Object.entries(withReflection(setup.methods)));
-    const responses = new UploadBudget(limits.responseBytesMax);
-    this.#shared = { ...setup, responses, requestTurns: new ReadTurns() };
+    this.#shared = { ...setup };
     this.#intake = {
       messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + MESSAGE_OVERHEAD_BYTES,
-      budget: service.uploads,
+      budget: service.memory,
     };
     this.#streamsIntake = {
       messageBytesMax: 2 * limits.keyBytesMax + STREAM_OVERHEAD_BYTES,
-      budget: service.uploads,
+      budget: service.memory,
     };
     this.#strangersIntake = {
       messageBytesMax: limits.headerBytesMax,
-      budget: new UploadBudget(STRANGERS_BYTES_MAX),
+      budget: service.memory,
     };
-    this.#open = new OpenStreams(limits.responseBytesMax + 2 * STREAM_BYTES * limits.watchesMax);
+    this.#open = new OpenStreams(service.memory);
     this.#stopMonitor = service.freshness.monitor((problem) => {
       // Only a node that has been up to date can become stale. It still serves serializable reads.
       this.#hasBegun = true;
@@ -166,6 +161,7 @@ export class GrpcServer {
     });
     this.#listener = new Listener(setup, {
       headerNames,
+      frames: service.scheduler.frames,
       // As with etcd: clients send a share of their calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
@@ -203,7 +199,9 @@ export class GrpcServer {
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     const { identity, rejection } = identify(method, call);
     origin.connection.isKnown ||= identity !== null;
-    if (!this.#open.open(messages, headers, identity)) return null;
+    messages.owner = identity;
+    call.owner = identity;
+    if (!this.#open.open(messages, headers)) return null;
     if (!isGrpc) {
       stream.respond(notGrpc.headers);
       stream.write(notGrpc.body);

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../../config/index.ts";
-import type { ClientCertificate } from "../../service/index.ts";
+import type { ClientCertificate, TaskQueue } from "../../service/index.ts";
 import {
   type CertificateSource,
   certificateOf,
@@ -11,7 +11,7 @@ import {
   followCertificate,
   takePlainToo,
 } from "../../tls/index.ts";
-import { Connection, type ServerStream, type StreamListener, Turns } from "./http2/index.ts";
+import { Connection, FrameQueue, type ServerStream, type StreamListener } from "./http2/index.ts";
 
 /** After this long without a packet, the system checks whether a client is still there. */
 const SILENT_MS = 30_000;
@@ -36,6 +36,7 @@ export interface Origin {
 
 interface Handler {
   readonly headerNames: ReadonlySet<string>;
+  readonly frames: TaskQueue;
   acceptsConnections(): boolean;
   handle(stream: ServerStream, origin: Origin): StreamListener | null;
 }
@@ -64,12 +65,13 @@ export class Listener {
   /** Includes those whose TLS handshake isn't over. */
   readonly #sockets = new Set<Socket>();
   readonly #connections = new Set<Connection>();
-  readonly #turns = new Turns();
+  readonly #frameQueue: FrameQueue;
 
   constructor(setup: ListenerSetup, handler: Handler) {
     const { certificate, limits } = setup;
     this.#setup = setup;
     this.#handler = handler;
+    this.#frameQueue = new FrameQueue(handler.frames);
     this.#server = certificate === null ? createServer() : createSecureServer(setup, certificate);
     this.#server.maxConnections = limits.connectionsMax;
     this.#server.on("connection", (socket) => this.#accept(socket));
@@ -124,7 +126,7 @@ export class Listener {
     const connection: Connection = new Connection(socket, {
       headerBytesMax: limits.headerBytesMax,
       headerNames: this.#handler.headerNames,
-      turns: this.#turns,
+      frameQueue: this.#frameQueue,
       prefaceMs: timeouts.headersMs,
       keepAliveMs: timeouts.keepAliveMs || Number.POSITIVE_INFINITY,
       stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,

@@ -1,6 +1,6 @@
 /** A call as its method sees it: who calls, how long they wait, and the memory of its response. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
-import { ApiError, type Identity, type Service, type UploadBudget } from "../../service/index.ts";
+import { ApiError, type Identity, type MemoryClient, type Service } from "../../service/index.ts";
 import type { Call, Client } from "../rpc/index.ts";
 import { GrpcError, statusCodes } from "../rpc/index.ts";
 import type { RequestHeaders } from "./http2/index.ts";
@@ -39,10 +39,8 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
 }
 
 /** What all calls of a server share. */
-export interface Shared extends Pick<Call, "service" | "limits" | "portDistance" | "requestTurns"> {
+export interface Shared extends Pick<Call, "service" | "limits" | "portDistance"> {
   readonly timeouts: TimeoutsConfig;
-  /** Long responses that are being made or sent. */
-  readonly responses: UploadBudget;
 }
 
 interface Request {
@@ -57,14 +55,14 @@ export class NodeCall implements Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
   readonly portDistance: number;
-  readonly requestTurns: Call["requestTurns"];
   readonly peer: Call["peer"];
   readonly client: Client;
   readonly needsLeader: boolean;
   readonly deadlineMs: number;
-  readonly #responses: UploadBudget;
   readonly #origin: Origin;
   readonly #authorization: string | undefined;
+  /** Set by the server once it has authenticated the call. */
+  owner: MemoryClient = null;
   #heldBytes = 0;
 
   constructor(shared: Shared, { headers, origin, client, isStream }: Request) {
@@ -73,12 +71,10 @@ export class NodeCall implements Call {
     this.service = shared.service;
     this.limits = shared.limits;
     this.portDistance = shared.portDistance;
-    this.requestTurns = shared.requestTurns;
     this.peer = origin.peer;
     this.client = client;
     this.needsLeader = headers.get("hasleader") === "true";
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
-    this.#responses = shared.responses;
     this.#origin = origin;
     this.#authorization = authorizationOf(headers);
   }
@@ -101,12 +97,12 @@ export class NodeCall implements Call {
   }
 
   hold(bytes: number): void {
-    this.#responses.reserve(this.#heldBytes, bytes);
+    this.service.memory.responses.reserve(this.owner, bytes, this.#heldBytes);
     this.#heldBytes += bytes;
   }
 
   release(bytes: number = this.#heldBytes): void {
-    this.#responses.release(bytes);
+    this.service.memory.responses.release(this.owner, bytes);
     this.#heldBytes -= bytes;
   }
 }

@@ -53,7 +53,9 @@ export function withReflection(methods: Methods): Methods {
     [ReflectionRequest, ReflectionResponse],
     async (requests, send, { service }) => {
       for await (const request of requests) {
-        await service.writeTurns.run(() => send({ request, response: respond(request, files) }));
+        await service.scheduler.sends.run(() =>
+          send({ request, response: respond(request, files) }),
+        );
       }
     },
   );

@@ -96,20 +96,21 @@ test("a client that never closes its connection doesn't keep a node", BOUNDED, a
   socket.destroy();
 });
 
-test("events that wait for room take none: they are read again", async (t) => {
-  await using etcd = await makeEtcd();
+test("events that wait for memory hold none: they are read again", async (t) => {
+  await using etcd = await makeEtcd("--limits.memoryBudgetBytes=4194304");
   const keys = ["a1", "a2", "a3"];
-  for (const key of keys) await put(etcd, key, "1".repeat(5_000));
-  const { watchRoom } = etcd.service;
+  // Each is larger than a client's guaranteed share.
+  for (const key of keys) await put(etcd, key, "1".repeat(40_000));
+  const { watchBuffers } = etcd.service;
   const other = { destroyed: false, destroy: () => undefined };
-  watchRoom.enter(other, 2 ** 40);
-  const waiting = t.mock.method(watchRoom, "await").mock;
+  watchBuffers.tryReserve(other, null, 2 ** 40);
+  const waiting = t.mock.method(watchBuffers, "reserve").mock;
   const reads = t.mock.method(etcd.node.memory.reader, "getAt").mock;
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   await call.send(watchOf("a", "b", { startRevision: 1n })).next();
   while (waiting.callCount() === 0) await turn();
   const before = reads.callCount();
-  watchRoom.leave(other);
+  watchBuffers.release(other);
   const told = [];
   while (told.length < keys.length) told.push(...((await call.next())?.events ?? []));
   assert.deepEqual(

@@ -5,7 +5,8 @@ import { connect } from "node:http2";
 import { test } from "node:test";
 import { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import { frame, makeEtcd } from "../../../testing/api/grpc/etcd.ts";
-import { OpenStreams, STRANGER_STREAMS_BYTES_MAX, STREAM_BYTES } from "./open-streams.ts";
+import { MemoryBudget } from "../../service/index.ts";
+import { OpenStreams, STREAM_BYTES } from "./open-streams.ts";
 
 const token = "a".repeat(14_000);
 const check = {
@@ -14,10 +15,14 @@ const check = {
   "content-type": "application/grpc",
   token,
 };
-const tooMany = Math.ceil(STRANGER_STREAMS_BYTES_MAX / token.length);
+const BUDGET_BYTES = 64 * 2 ** 20;
+const tooMany = Math.ceil(BUDGET_BYTES / 16 / token.length);
 
-test("the oldest streams of strangers make room for new ones", async () => {
-  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+test("the oldest unauthenticated streams are closed in favor of new ones", async () => {
+  await using etcd = await makeEtcd(
+    "--timeouts.shutdownGraceMs=0",
+    `--limits.memoryBudgetBytes=${BUDGET_BYTES}`,
+  );
   const session = connect(`http://${etcd.address}`).on("error", () => undefined);
   const oldest = once(session.request(check), "error");
   for (let i = 0; i < tooMany; i += 1) session.request(check).on("error", () => undefined);
@@ -28,12 +33,14 @@ test("the oldest streams of strangers make room for new ones", async () => {
   session.destroy();
 });
 
-test("one client gets four fifths of the room, and gets it again after closing", () => {
-  const streams = new OpenStreams(100 * STREAM_BYTES);
+test("one client gets four fifths of the memory, and gets it again after closing", () => {
+  // 100 streams fit beside the 10 that are set aside for light clients.
+  const memoryBudgetBytes = 64 * 5 * STREAM_BYTES;
+  const streams = new OpenStreams(new MemoryBudget({ memoryBudgetBytes, pageBytesMax: 1024 }));
   const fill = (subject: string) =>
-    Array.from({ length: 100 }, () => ({ destroy: assert.fail })).filter((stream) =>
-      streams.open(stream, new Map(), { issuer: "local", subject }),
-    );
+    Array.from({ length: 100 }, () => {
+      return { owner: { issuer: "local", subject }, streamBytes: 0, destroy: assert.fail };
+    }).filter((stream) => streams.open(stream, new Map()));
   const [first, second] = [fill("first"), fill("second")];
   assert.deepEqual([first.length, second.length], [80, 16]);
   for (const stream of [...first, ...second]) streams.close(stream);
@@ -43,11 +50,10 @@ test("one client gets four fifths of the room, and gets it again after closing",
 test("streams without watches count, until they're closed", async () => {
   await using etcd = await makeEtcd(
     "--timeouts.shutdownGraceMs=0",
-    "--limits.watchesMax=1",
-    "--limits.responseBytesMax=1048576",
+    "--limits.memoryBudgetBytes=4194304",
   );
   const open = () => etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
-  for (let i = 0; i < 500; i += 1) assert.equal(await open().end().next(), null);
-  const calls = Array.from({ length: 500 }, open);
+  for (let i = 0; i < 600; i += 1) assert.equal(await open().end().next(), null);
+  const calls = Array.from({ length: 600 }, open);
   assert.equal((await calls.at(-1)?.ended)?.status, -1);
 });

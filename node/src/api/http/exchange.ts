@@ -26,8 +26,6 @@ export interface ExchangePorts {
   readonly logger: ApiLog;
   readonly metrics: RequestMetrics;
   readonly responses: ResponseLimits;
-  /** Of responses without a token: strangers must not use up the room of others. */
-  readonly publicResponses: ResponseLimits;
   /** The longest time that a request read at `nowMs` may have waited. */
   readonly waitedMs: (nowMs: number) => number;
   /** True while the server closes or its node leaves the Service: connections are not kept. */
@@ -174,9 +172,7 @@ export class Exchange {
 
   /** Takes room for a body. @returns its header @throws ApiError OVERLOADED */
   #hold(length: number): readonly string[] {
-    const { responses, publicResponses } = this.#ports;
-    const room = this.route?.access === "public" ? publicResponses : responses;
-    room.hold(this.socket, this.#response, length);
+    this.#ports.responses.hold(this, this.#response, length);
     this.responseBytes = length;
     return ["content-length", String(length)];
   }

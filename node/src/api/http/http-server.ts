@@ -55,8 +55,6 @@ export interface ServerSetup extends ListenerSetup {
 /** Longest path parameter, for example a member's id. */
 const PARAMETER_CHARS_MAX = 128;
 const noBody = new Uint8Array(0);
-/** Answers without a token have this part of the room that others have, beside it. */
-const PUBLIC_PART = 8;
 
 const noParams: Call["params"] = {};
 const methods: readonly Method[] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH"];
@@ -94,22 +92,18 @@ export class ApiServer {
       phase: setup.service.facts.phase,
       unused: () => this.#unusedConnections(),
     });
-    const { responseBytesMax } = setup.limits;
+    const { memory } = setup.service;
     this.#ports = {
       facts: setup.service.facts,
       logger: limitErrorLines(setup.logger),
       metrics: setup.metrics,
-      responses: new ResponseLimits(responseBytesMax, stalledMs(setup.timeouts)),
-      publicResponses: new ResponseLimits(
-        responseBytesMax / PUBLIC_PART,
-        stalledMs(setup.timeouts),
-      ),
+      responses: new ResponseLimits(memory, stalledMs(setup.timeouts)),
       waitedMs: (nowMs) => Math.max(this.#arrivals.waitedMs(nowMs), this.#plain.heldMs),
       closing: () => this.#drain.isActive,
       streams: (exchange) => this.#leave(exchange),
       ended: (exchange) => {
         this.#inFlight.delete(exchange);
-        this.setup.service.uploads.release(exchange.bodyBytes);
+        memory.uploads.release(exchange.identity, exchange.bodyBytes);
         this.#leave(exchange);
       },
     };
@@ -140,7 +134,7 @@ export class ApiServer {
 
   /** Memory that bodies of response requests take. */
   get uploadBytes(): number {
-    return this.setup.service.uploads.bytes;
+    return this.setup.service.memory.uploads.bytes;
   }
 
   /** Listens; resolves with `host:port`, where the port is the real one. */
@@ -375,13 +369,14 @@ export class ApiServer {
   }
 
   #reserve(exchange: Exchange, bytes: number): void {
-    this.setup.service.uploads.reserve(exchange.bodyBytes, bytes);
+    this.setup.service.memory.uploads.reserve(exchange.identity, bytes, exchange.bodyBytes);
     exchange.bodyBytes += bytes;
   }
 
   /** For what its client sends ahead of its response. */
   #tryReserve(exchange: Exchange, bytes: number): boolean {
-    const isReserved = this.setup.service.uploads.tryReserve(exchange.bodyBytes, bytes);
+    const { memory } = this.setup.service;
+    const isReserved = memory.uploads.tryReserve(exchange.identity, bytes, exchange.bodyBytes);
     if (isReserved) exchange.bodyBytes += bytes;
     return isReserved;
   }

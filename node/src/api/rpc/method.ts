@@ -6,7 +6,7 @@ import {
   ApiError,
   type Caller,
   type Identity,
-  type ReadTurns,
+  type MemoryClient,
   type Service,
 } from "../../service/index.ts";
 import { GrpcError, statusCodes } from "./status.ts";
@@ -38,8 +38,8 @@ export interface Call {
   /** Of one request. */
   readonly deadlineMs: number;
   readonly client: Client;
-  /** For requests on streams. Renewals of leases must not wait behind the events of watches. */
-  readonly requestTurns: ReadTurns;
+  /** The client that the memory of this call is charged to. */
+  readonly owner: MemoryClient;
   /** Counts what the response takes, until the call ends. @throws ApiError OVERLOADED */
   hold(bytes: number): void;
   release(bytes: number): void;
@@ -166,6 +166,8 @@ async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call):
     if (bytes === null) return;
     // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
     // In turns, because one read from a socket can hold thousands of messages.
-    yield await call.requestTurns.run(() => decode(codec, new Uint8Array(bytes)));
+    yield await call.service.scheduler.streamRequests.run(() =>
+      decode(codec, new Uint8Array(bytes)),
+    );
   }
 }

@@ -15,7 +15,7 @@ import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import type { Caller } from "../gate.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
@@ -43,10 +43,10 @@ function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
 
 export class OnceWriter {
   readonly #sealer: Sealer;
-  readonly #turns: ReadTurns;
+  readonly #turns: TaskQueue;
   readonly #quotas: Quotas;
 
-  constructor(sealer: Sealer, turns: ReadTurns, quotas: Quotas) {
+  constructor(sealer: Sealer, turns: TaskQueue, quotas: Quotas) {
     this.#sealer = sealer;
     this.#turns = turns;
     this.#quotas = quotas;

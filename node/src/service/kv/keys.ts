@@ -14,8 +14,8 @@ import type { HistoryWindow, KeyValue } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
-import type { PageSlots } from "../limits/page-slots.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import type { Semaphore } from "../limits/semaphore.ts";
 import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import type { OnceWriter, Proposed } from "./idempotency.ts";
@@ -91,10 +91,10 @@ export interface RangePage {
 export interface KeysPorts {
   readonly sealer: Sealer;
   readonly writer: OnceWriter;
-  readonly turns: ReadTurns;
+  readonly turns: TaskQueue;
   readonly limits: LimitsConfig;
   readonly leases: Leases;
-  readonly pages: PageSlots;
+  readonly pages: Semaphore;
 }
 
 export class Keys {
@@ -103,8 +103,8 @@ export class Keys {
   readonly #sealer: Sealer;
   readonly #writer: OnceWriter;
   readonly #limits: LimitsConfig;
-  readonly #turns: ReadTurns;
-  readonly #pages: PageSlots;
+  readonly #turns: TaskQueue;
+  readonly #pages: Semaphore;
 
   constructor(gate: Gate, { sealer, writer, turns, limits, leases, pages }: KeysPorts) {
     this.#gate = gate;
@@ -200,7 +200,7 @@ export class Keys {
     if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
     const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
-    return await this.#pages.run(caller.deadlineMs, async () => {
+    return await this.#pages.run(caller.identity, caller.deadlineMs, async () => {
       const result = await replica.scan({
         start: from,
         end,

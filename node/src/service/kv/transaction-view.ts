@@ -15,9 +15,9 @@ import {
   type TransactionLimits,
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { HeldBytes } from "../limits/held-bytes.ts";
-import type { PageSlots } from "../limits/page-slots.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { Identity } from "../authorization.ts";
+import type { MemoryBudget } from "../limits/memory-budget.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import type { ClientTransaction, ValueComparison } from "./transaction-shape.ts";
@@ -25,12 +25,13 @@ import type { ClientTransaction, ValueComparison } from "./transaction-shape.ts"
 export interface ViewPorts {
   readonly replica: ReplicaPort;
   readonly sealer: Sealer;
-  readonly turns: ReadTurns;
-  /** Ranges are read like pages. */
-  readonly pages: PageSlots;
+  readonly turns: TaskQueue;
   readonly limits: TransactionLimits;
   /** Counts what the view has read until it's disposed. */
-  readonly held: HeldBytes;
+  readonly memory: MemoryBudget;
+  readonly client: Identity | null;
+  /** Whether reads succeed even if the budget has no memory for them. */
+  readonly mayOverdraw: boolean;
   /** Deadline, in the clock of `performance.now`. */
   readonly endsAtMs: number;
 }
@@ -93,7 +94,7 @@ export class TransactionView implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#ports.held.release(this.#heldBytes);
+    this.#ports.memory.transactions.release(this.#ports.client, this.#heldBytes);
     this.#heldBytes = 0;
   }
 
@@ -130,10 +131,10 @@ export class TransactionView implements Disposable {
   }
 
   async #readRange(end: Uint8Array, { range, ...bounds }: Read): Promise<Rows<KvRecord>> {
-    const { replica, pages, endsAtMs } = this.#ports;
+    const { replica, memory, client, endsAtMs } = this.#ports;
     // Hundreds of short ranges must not take one turn of the event loop.
     await nextTurn();
-    return await pages.run(endsAtMs - performance.now(), async () => {
+    return await memory.pages.run(client, endsAtMs - performance.now(), async () => {
       const place = { start: range.start, end, revision: this.#revision };
       const result = await replica.scan({
         ...place,
@@ -149,7 +150,9 @@ export class TransactionView implements Disposable {
 
   #hold(page: Rows<KvRecord>): Rows<KvRecord> {
     const bytes = bytesOf(page.rows) + page.rows.length * ROW_BYTES;
-    this.#ports.held.add(bytes);
+    const { memory, client, mayOverdraw } = this.#ports;
+    if (mayOverdraw) memory.transactions.overdraw(client, bytes);
+    else memory.transactions.reserve(client, bytes, this.#heldBytes);
     this.#heldBytes += bytes;
     return page;
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { makeApi, problemOf, type TestApi, until } from "../../../testing/api/http/api.ts";
 import { type OperationResult, readsRange } from "../../kv/index.ts";
 import type { Caller } from "../gate.ts";
-import { PageSlots } from "../limits/page-slots.ts";
+import { Semaphore } from "../limits/semaphore.ts";
 import type { Service } from "../service.ts";
 import type { KeyOfRange } from "./keys.ts";
 import type {
@@ -407,7 +407,7 @@ test("a compaction right after the commit doesn't cost a transaction its respons
 });
 
 test("the deadline doesn't cost a committed transaction its response", async (t) => {
-  await using store = await open("--limits.responseBytesMax=1048576");
+  await using store = await open("--limits.memoryBudgetBytes=4194304");
   const { service, caller } = store;
   const { memory } = store.api.node;
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
@@ -429,7 +429,7 @@ test("the deadline doesn't cost a committed transaction its response", async (t)
     return listed.promise;
   });
   await isListing.promise;
-  const waits = t.mock.method(PageSlots.prototype, "run").mock;
+  const waits = t.mock.method(Semaphore.prototype, "run").mock;
   commit.resolve();
   // Three wait for memory. The first of those also waits for a page slot.
   await until(() => waits.callCount() === 5);
@@ -443,7 +443,7 @@ test("the deadline doesn't cost a committed transaction its response", async (t)
 });
 
 test("lists are answered while transactions wait for the cluster", async () => {
-  await using store = await open("--limits.responseBytesMax=1048576");
+  await using store = await open("--limits.memoryBudgetBytes=4194304");
   const { memory } = store.api.node;
   const gate = Promise.withResolvers<void>();
   memory.gate = gate.promise;
@@ -456,7 +456,7 @@ test("lists are answered while transactions wait for the cluster", async () => {
 });
 
 test("committed transactions that find no memory for their reads take turns", async () => {
-  await using store = await open("--limits.responseBytesMax=1048576");
+  await using store = await open("--limits.memoryBudgetBytes=4194304");
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
   let [held, heldMax] = [0, 0];
   const format = async (): Promise<void> => {
@@ -474,7 +474,7 @@ test("committed transactions that find no memory for their reads take turns", as
 });
 
 test("a copy of a transaction needs no more room than the first one", async () => {
-  await using store = await open("--limits.responseBytesMax=1048576");
+  await using store = await open("--limits.memoryBudgetBytes=4194304");
   const keys = ["a/1", "a/2", "a/3"];
   for (const key of keys) await store.run({ success: [put(key, "x".repeat(1_000_000))] });
   const idempotency = { key: "once", asks: "[]", body: bytes("") };
@@ -487,13 +487,13 @@ test("a copy of a transaction needs no more room than the first one", async () =
 });
 
 test("a transaction whose response finds no room is not reported as rejected", async (t) => {
-  await using store = await open("--limits.responseBytesMax=1048576");
+  await using store = await open("--limits.memoryBudgetBytes=4194304");
   const large = "x".repeat(700_000);
   await store.run({ success: [put("a", large), put("b", large)] });
   // Both responses are made before one is sent.
   const areMade = Promise.withResolvers<void>();
   let pieces = 0;
-  t.mock.method(store.service.jsonTurns, "run", async (make: () => unknown) => {
+  t.mock.method(store.service.scheduler.bodies, "run", async (make: () => unknown) => {
     const piece = make();
     pieces += 1;
     if (pieces === 2) areMade.resolve();

@@ -34,10 +34,10 @@ import {
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
-import { HeldBytes } from "../limits/held-bytes.ts";
-import { PageSlots } from "../limits/page-slots.ts";
+import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import { Semaphore } from "../limits/semaphore.ts";
 import type { ReplicaPort, StaleLimit } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import { toOrder } from "../watch/changes.ts";
@@ -67,8 +67,8 @@ export interface TransactionsPorts {
   readonly writer: OnceWriter;
   readonly quotas: Quotas;
   readonly leases: Leases;
-  readonly turns: ReadTurns;
-  readonly pages: PageSlots;
+  readonly turns: TaskQueue;
+  readonly memory: MemoryBudget;
   readonly limits: LimitsConfig;
 }
 
@@ -107,16 +107,14 @@ export class Transactions {
   readonly #ports: TransactionsPorts;
   readonly #limits: TransactionLimits;
   readonly #queues = new KeyQueues();
-  readonly #held: HeldBytes;
-  /** Those that find no room in `#held` take turns here. */
-  readonly #overflow = new PageSlots(1);
+  /** Transactions that don't fit in the memory budget run here, one at a time. */
+  readonly #overflow = new Semaphore(1);
 
   constructor(gate: Gate, ports: TransactionsPorts) {
     this.#gate = gate;
     this.#ports = ports;
-    const { responseBytesMax, pageBytesMax, valueBytesMax, rangeDeleteKeysMax } = ports.limits;
+    const { pageBytesMax, valueBytesMax, rangeDeleteKeysMax } = ports.limits;
     this.#limits = { keysMax: rangeDeleteKeysMax, bytesMax: pageBytesMax + valueBytesMax };
-    this.#held = new HeldBytes(responseBytesMax / 2);
   }
 
   /**
@@ -314,22 +312,22 @@ export class Transactions {
 
   /** Runs `use` with a view. If memory is short, it runs it again when its turn has come. */
   async #withView<T>(
-    { replica, endsAtMs }: Call,
+    { caller, replica, endsAtMs }: Call,
     revision: Revision | null,
     use: (view: TransactionView) => Promise<T>,
   ): Promise<T> {
-    const { sealer, turns, pages } = this.#ports;
-    const ports = { replica, sealer, turns, pages, limits: this.#limits, endsAtMs };
-    const run = async (held: HeldBytes): Promise<T> => {
-      using view = new TransactionView({ ...ports, held }, revision);
+    const { sealer, turns, memory } = this.#ports;
+    const client = caller.identity;
+    const ports = { replica, sealer, turns, memory, client, limits: this.#limits, endsAtMs };
+    const run = async (mayOverdraw: boolean): Promise<T> => {
+      using view = new TransactionView({ ...ports, mayOverdraw }, revision);
       return await use(view);
     };
     try {
-      return await run(this.#held);
+      return await run(false);
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "OVERLOADED")) throw error;
-      const unlimited = new HeldBytes(Number.POSITIVE_INFINITY);
-      return await this.#overflow.run(endsAtMs - performance.now(), () => run(unlimited));
+      return await this.#overflow.run(client, endsAtMs - performance.now(), () => run(true));
     }
   }
 

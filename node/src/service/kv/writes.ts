@@ -13,7 +13,7 @@ import type {
 import type { ReadFailure } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyRange, Need } from "../authorization.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
 
@@ -92,7 +92,7 @@ export function seal(write: Exclude<Write, Batch>, sealer: Sealer): Command {
 }
 
 /** The same for all values of a batch. The largest would hold up everything else for too long. */
-export async function sealBatch(batch: Batch, sealer: Sealer, turns: ReadTurns): Promise<Command> {
+export async function sealBatch(batch: Batch, sealer: Sealer, turns: TaskQueue): Promise<Command> {
   const operations = await turns.map(batch.operations, (operation) =>
     operation.type === "put"
       ? { ...operation, value: sealer.seal(operation.key, operation.value) }

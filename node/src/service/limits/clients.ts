@@ -210,7 +210,7 @@ export class Clients {
 
   /** The client has ended a lease itself, so it may have another one at once. */
   endLease(identity: Identity, lease: bigint): void {
-    this.#known.get(nameOf(identity))?.leases.delete(lease);
+    this.#known.get(clientKey(identity))?.leases.delete(lease);
   }
 
   /** At most once a second: there can be thousands, and clients that try again and again. */
@@ -276,7 +276,7 @@ export class Clients {
 
   #find(identity: Identity): ClientUsage {
     const { limits = noLimits } = identity;
-    const name = nameOf(identity);
+    const name = clientKey(identity);
     const known = this.#known.get(name);
     if (known !== undefined) {
       known.limits = limits;
@@ -320,8 +320,8 @@ function describe(client: ClientUsage): LimitedClient {
   };
 }
 
-/** The length keeps two issuers from naming the same client. */
-function nameOf({ issuer, subject }: Identity): string {
+/** Identifies a client. The length keeps clients of different issuers from having the same key. */
+export function clientKey({ issuer, subject }: Identity): string {
   return `${issuer.length} ${issuer}${subject}`;
 }
 

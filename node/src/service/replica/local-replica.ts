@@ -15,7 +15,7 @@ import type {
   ScanRequest,
   ScanResult,
 } from "../../replica/index.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import { catchUp } from "./catch-up.ts";
 import type {
   Consistency,
@@ -33,11 +33,11 @@ const BATCH_KEYS_MAX = 512;
 /** Methods that return a promise of the driver or the scheduler aren't `async`: that adds a hop. */
 export class LocalReplica implements ReplicaPort {
   readonly driver: ReplicaService;
-  readonly #turns: ReadTurns;
+  readonly #turns: TaskQueue;
   readonly #batcher: ReadBatcher;
   readonly #isReadOnly: boolean;
 
-  constructor(driver: ReplicaService, turns: ReadTurns, access: "read" | "write") {
+  constructor(driver: ReplicaService, turns: TaskQueue, access: "read" | "write") {
     this.driver = driver;
     this.#turns = turns;
     this.#batcher = new ReadBatcher(driver, turns, BATCH_KEYS_MAX);

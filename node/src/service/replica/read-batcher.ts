@@ -4,7 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ReplicaService } from "../../replica/index.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import type { CurrentRecord, CurrentRecords } from "./port.ts";
 
 interface Waiter {
@@ -42,12 +42,12 @@ export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]
 
 export class ReadBatcher {
   readonly #replica: ReplicaService;
-  readonly #turns: ReadTurns;
+  readonly #turns: TaskQueue;
   readonly #keysMax: number;
   #joining: Batch[] = [];
 
   /** @param keysMax keys in one crossing: a longer batch is split, so the loop is not held up. */
-  constructor(replica: ReplicaService, turns: ReadTurns, keysMax: number) {
+  constructor(replica: ReplicaService, turns: TaskQueue, keysMax: number) {
     this.#replica = replica;
     this.#turns = turns;
     this.#keysMax = keysMax;

@@ -3,7 +3,7 @@ import { type EventPosition, type Revision, type StoredEvent, toRevision } from 
 import type { EventsResult, StateReader } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/keys.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 
 /** Consecutive revisions. */
@@ -15,7 +15,7 @@ export interface Changes {
 
 export interface ChangePorts {
   readonly reader: StateReader;
-  readonly turns: ReadTurns;
+  readonly turns: TaskQueue;
   readonly sealer: Sealer;
 }
 

@@ -14,7 +14,7 @@ import type { Identity, KeyRange } from "../authorization.ts";
 import type { Caller, Gate } from "../gate.ts";
 import { checkKeyLength } from "../kv/sizes.ts";
 import type { Clients } from "../limits/clients.ts";
-import type { ReadTurns } from "../limits/read-turns.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import { type Change, type Changes, changesOf, compacted, toOrder } from "./changes.ts";
 import type { Freshness } from "./freshness.ts";
@@ -63,7 +63,7 @@ export interface WatchStats {
 export interface WatchPorts {
   readonly node: NodeService;
   readonly gate: Gate;
-  readonly turns: ReadTurns;
+  readonly turns: TaskQueue;
   readonly sealer: Sealer;
   readonly limits: LimitsConfig;
   readonly clients: Clients;

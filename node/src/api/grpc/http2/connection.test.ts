@@ -8,13 +8,14 @@ import {
   RawClient,
   requestBlock,
 } from "../../../../testing/api/grpc/http2/client.ts";
+import { QUEUE_MS_MAX, Scheduler } from "../../../service/limits/scheduler.ts";
 import { HANDLERS_MAX, PROMPT_FRAMES, STREAMS_MAX, WASTED_FRAMES_MAX } from "./connection.ts";
+import { FRAME_MS, FrameQueue, WAITING_ANONYMOUS_MAX } from "./frame-queue.ts";
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
 import { FRAMES_PER_BLOCK_MAX } from "./request-headers.ts";
 import { CONTROL_BYTES_MAX, Response } from "./sender.ts";
 import { STREAM_WINDOW_BYTES } from "./stream.ts";
-import { FRAMES_PER_TURN, Turns, WAITING_STRANGERS_MAX } from "./turns.ts";
 
 const trailers = encodeHeaders({ "grpc-status": "0" });
 const WASTEFUL = "11 too many frames led to no response";
@@ -128,11 +129,11 @@ test("a header block has a limit in frames, in bytes and after decompression", a
   }
 });
 
-test("floods on many connections leave turns to heartbeats and to quiet clients", async () => {
-  const turns = new Turns();
+test("floods on many connections leave time to heartbeats and to quiet clients", async () => {
+  const frameQueue = new FrameQueue(new Scheduler().frames);
   const clients: RawClient[] = [];
-  for (let i = 0; i < WAITING_STRANGERS_MAX + 4; i += 1) {
-    clients.push(await RawClient.connect({ turns }));
+  for (let i = 0; i < WAITING_ANONYMOUS_MAX + 4; i += 1) {
+    clients.push(await RawClient.connect({ frameQueue }));
   }
   const [quiet, ...floods] = clients;
   Object.assign(floods.at(-1)?.connection ?? {}, { isKnown: true });
@@ -140,7 +141,7 @@ test("floods on many connections leave turns to heartbeats and to quiet clients"
   for (const { connection } of floods) connection.receive(flood);
   quiet?.connection.receive(frames.request(1));
   const opened = (): number => floods.reduce((sum, { streams }) => sum + streams.length, 0);
-  assert.ok(opened() <= FRAMES_PER_TURN + floods.length * PROMPT_FRAMES);
+  assert.ok(opened() <= QUEUE_MS_MAX / FRAME_MS + floods.length * PROMPT_FRAMES);
   assert.equal(quiet?.streams.length, 1);
   assert.match(floods.at(-2)?.goAway ?? "", /^11 too many connections/);
   assert.deepEqual([floods.at(-1)?.goAway, floods.at(-1)?.isPaused], [null, true]);

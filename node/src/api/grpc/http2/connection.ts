@@ -3,6 +3,8 @@
  * it gets bytes and ticks, and calls a handler for each request. Everything that a client can make
  * it keep or do has a limit. ADR 9 explains why this isn't node:http2.
  */
+
+import type { FrameQueue } from "./frame-queue.ts";
 import {
   ConnectionError,
   DEFAULT_WINDOW_BYTES,
@@ -36,7 +38,6 @@ import {
   type StreamListener,
   type StreamOwner,
 } from "./stream.ts";
-import type { Turns } from "./turns.ts";
 
 export const STREAMS_MAX = 1000;
 /** Handlers continue after a reset, so closed streams count ("rapid reset", CVE-2023-44487). */
@@ -47,7 +48,7 @@ export const HANDLERS_MAX: number = 2 * STREAMS_MAX;
  */
 export const WASTED_FRAMES_MAX: number = 2 * STREAMS_MAX;
 const WASTED_FRAMES_PER_SECOND = 100;
-/** Frames of one read that never wait for a turn, so that floods don't delay quiet clients. */
+/** Frames of one read that never wait, so that floods don't delay quiet clients. */
 export const PROMPT_FRAMES = 16;
 /** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
@@ -68,7 +69,7 @@ export interface ConnectionSetup {
   /** The headers that the handler reads. Others aren't kept. */
   readonly headerNames: ReadonlySet<string>;
   /** Shared by all connections. */
-  readonly turns: Turns;
+  readonly frameQueue: FrameQueue;
   /** Time limit for the client's first frame. */
   readonly prefaceMs: number;
   /** How long a connection without streams stays open. */
@@ -179,7 +180,7 @@ export class Connection {
 
   /** Returns false if the rest has to wait. */
   #readFrames(): boolean {
-    const { turns } = this.#setup;
+    const { frameQueue } = this.#setup;
     try {
       if (this.#phase === "preface") {
         if (!this.#frames.readPreface()) return true;
@@ -187,16 +188,16 @@ export class Connection {
       }
       for (
         let count = 0;
-        count < PROMPT_FRAMES || !turns.isOver || this.#frames.isEmpty;
+        count < PROMPT_FRAMES || frameQueue.hasTime || this.#frames.isEmpty;
         count += 1
       ) {
         const frame = this.#frames.next();
         if (frame === null) return true;
-        turns.countFrame();
+        frameQueue.countFrame();
         this.#take(frame);
         this.#sender.checkBacklog();
       }
-      if (!turns.wait(this.#resume, this.isKnown))
+      if (!frameQueue.wait(this.#resume, this.isKnown))
         throw overloaded("too many connections send many frames");
       this.#wire.pause();
       return false;

@@ -4,10 +4,11 @@ import { connect } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
+import { Scheduler } from "../../../service/index.ts";
 import { Connection } from "./connection.ts";
+import { FrameQueue } from "./frame-queue.ts";
 import { encodeHeaders, FIELDS_MAX, HeaderDecoder } from "./hpack.ts";
 import { decodeHuffman } from "./huffman.ts";
-import { Turns } from "./turns.ts";
 
 function hex(text: string): Buffer {
   return Buffer.from(text, "hex");
@@ -47,7 +48,7 @@ test("node:http2 and this server understand each other's headers", async (t) => 
     const connection = new Connection(socket, {
       ...{ headerBytesMax: 65_536, prefaceMs: 1, keepAliveMs: 1, stalledMs: 1 },
       headerNames: new Set(names),
-      turns: new Turns(),
+      frameQueue: new FrameQueue(new Scheduler().frames),
       handle: (stream) => {
         const echoed = [...stream.headers].filter(([name]) => name[0] !== ":");
         stream.end(encodeHeaders({ ":status": "200", ...Object.fromEntries(echoed) }));

@@ -1,6 +1,6 @@
 /** Exports of the HTTP/2 server. */
 export { Connection } from "./connection.ts";
+export { FrameQueue } from "./frame-queue.ts";
 export { encodeHeaders } from "./hpack.ts";
 export type { RequestHeaders } from "./request-headers.ts";
 export type { ServerStream, StreamListener } from "./stream.ts";
-export { Turns } from "./turns.ts";

@@ -172,7 +172,7 @@ test("a client that sends too far ahead is told that its connection ends", async
 
 test("what clients send ahead shares the memory for uploads", async () => {
   const bytesMax = 8_000_000;
-  await using on = await listen(`--limits.uploadBytesMax=${bytesMax}`, ...patient);
+  await using on = await listen(`--limits.memoryBudgetBytes=${3 * bytesMax}`, ...patient);
   const { memory } = on.api.node;
   const { promise, resolve } = Promise.withResolvers<void>();
   memory.gate = promise;

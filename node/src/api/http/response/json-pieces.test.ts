@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ListPage } from "@kvcluster/protocol";
 import { makeApi } from "../../../../testing/api/http/api.ts";
-import { ReadTurns } from "../../../service/limits/read-turns.ts";
+import { Scheduler } from "../../../service/limits/scheduler.ts";
 import { jsonPieces } from "./json-pieces.ts";
 
 function item(n: number, value: string) {
@@ -17,7 +17,7 @@ test("a document in pieces is the same JSON text", async () => {
     const page: ListPage = { revision: 7, items, prefixes, ...rest };
     const later = <T>(values: readonly T[]) => values.map((one) => () => one);
     const lazy = { revision: 7, items: later(items), prefixes: later(prefixes), ...rest };
-    const pieces = await jsonPieces<ListPage>(lazy, new ReadTurns());
+    const pieces = await jsonPieces<ListPage>(lazy, new Scheduler().reads);
     assert.equal(Buffer.concat(pieces).toString(), JSON.stringify(page));
   }
 });
@@ -30,7 +30,7 @@ test("other work runs before a large document is complete", async () => {
   };
   // Each look at the clock takes 10 ms: a whole turn.
   let nowMs = 0;
-  const turns = new ReadTurns(() => (nowMs += 10));
+  const turns = new Scheduler(() => (nowMs += 10)).reads;
   const document = { revision: 1, items: Array.from({ length: 4 }, () => makeItem) };
   const making = jsonPieces<ListPage>(document, turns);
   const seen: number[] = [];
@@ -44,7 +44,7 @@ test("other work runs before a large document is complete", async () => {
 
 test("lists, transactions and batches don't wait for busy watches", async (t) => {
   await using api = await makeApi();
-  t.mock.method(api.setup.service.writeTurns, "run", () => new Promise(() => undefined));
+  t.mock.method(api.setup.service.scheduler.sends, "run", () => new Promise(() => undefined));
   const put = { type: "put", key: "a", value: "" };
   const responses = await Promise.all([
     api.send({ url: "/v1/kv?prefix=" }),

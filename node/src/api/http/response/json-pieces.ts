@@ -3,7 +3,7 @@
  * a page of 4 MiB would otherwise hold up the event loop while it's decrypted and encoded.
  */
 import type { JsonKey } from "@kvcluster/protocol";
-import type { ReadTurns } from "../../../service/index.ts";
+import type { TaskQueue } from "../../../service/index.ts";
 
 /** The same document, whose items and keys are made when it's their turn. */
 export type Lazy<T> = T extends JsonKey
@@ -41,7 +41,7 @@ function* textsOf(part: unknown): Generator<string, void> {
 /** The text of `document`, encoded. */
 export async function jsonPieces<T>(
   document: Lazy<T>,
-  turns: ReadTurns,
+  turns: TaskQueue,
 ): Promise<readonly Uint8Array[]> {
   const texts = textsOf(document);
   const pieces: Uint8Array[] = [];

@@ -3,11 +3,18 @@ import { EventEmitter } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { test } from "node:test";
+import { MemoryBudget } from "../../../service/index.ts";
 import { REQUESTS_AHEAD_MAX, ResponseLimits } from "./response-limits.ts";
 
 const LARGE = 100_000;
 const GRACE_MS = 60_000;
 const overloaded = { code: "OVERLOADED" };
+
+const identity = { issuer: "", subject: "reader" };
+
+function budgetOf(memoryBudgetBytes: number): MemoryBudget {
+  return new MemoryBudget({ memoryBudgetBytes, pageBytesMax: 1024 });
+}
 
 interface Connection {
   readonly socket: Socket;
@@ -25,9 +32,9 @@ async function connectionWith(requests: number): Promise<Connection & Disposable
   const socket = await new Promise<Socket>((resolve) => {
     arrived = resolve;
     server.listen(0, "127.0.0.1", () => {
-      const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
-      client.on("error", () => undefined).resume();
-      client.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n".repeat(requests));
+      const peer = connect((server.address() as AddressInfo).port, "127.0.0.1");
+      peer.on("error", () => undefined).resume();
+      peer.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n".repeat(requests));
     });
   });
   const dispose = (): void => {
@@ -41,58 +48,62 @@ function closed(emitter: EventEmitter): Promise<unknown> {
   return EventEmitter.once(emitter, "close");
 }
 
-test("large responses have room until they are taken, small ones always", async () => {
+test("large responses count until they are read, and small ones always fit", async () => {
   using connection = await connectionWith(2);
   const { socket, responses } = connection;
   const [first, second] = responses as [ServerResponse, ServerResponse];
-  const limits = new ResponseLimits(LARGE * 1.5, GRACE_MS);
-  limits.hold(socket, first, LARGE);
-  assert.throws(() => limits.hold(socket, second, LARGE), overloaded);
-  limits.hold(socket, second, 65_536);
-  assert.equal(limits.bytes, LARGE);
+  const budget = budgetOf(5 * LARGE);
+  const limits = new ResponseLimits(budget, GRACE_MS);
+  limits.hold({ socket, identity }, first, LARGE);
+  assert.throws(() => limits.hold({ socket, identity }, second, LARGE), overloaded);
+  limits.hold({ socket, identity }, second, 65_536);
+  assert.equal(budget.responses.bytes, LARGE);
   const taken = closed(first);
   first.end("x".repeat(LARGE));
   await taken;
-  assert.equal(limits.bytes, 0);
-  limits.hold(socket, second, LARGE * 10);
-  assert.equal(limits.bytes, LARGE * 10, "one response has room, whatever its size");
+  assert.equal(budget.responses.bytes, 0);
+  limits.hold({ socket, identity }, second, LARGE * 10);
+  assert.equal(budget.responses.bytes, LARGE * 10, "one response fits, whatever its size");
 });
 
-test("who takes a large response too slowly is cut off, whatever they send meanwhile", async () => {
+test("a client that reads a large response too slowly is disconnected", async () => {
   using connection = await connectionWith(1);
   const { socket, responses } = connection;
-  const limits = new ResponseLimits(LARGE, 0);
+  const budget = budgetOf(64 * LARGE);
+  const limits = new ResponseLimits(budget, 0);
   const gone = closed(socket);
-  limits.hold(socket, responses[0] as ServerResponse, LARGE);
+  limits.hold({ socket, identity }, responses[0] as ServerResponse, LARGE);
   await gone;
-  assert.equal(limits.bytes, 0);
+  assert.equal(budget.responses.bytes, 0);
 });
 
-test("a connection that is gone gives all its room back, once", async () => {
+test("a connection that closes releases all its memory, once", async () => {
   using connection = await connectionWith(3);
   const { socket, responses } = connection;
-  const limits = new ResponseLimits(LARGE * 10, GRACE_MS);
+  const budget = budgetOf(64 * LARGE);
+  const limits = new ResponseLimits(budget, GRACE_MS);
   for (const response of responses) {
     limits.admit(socket, response);
-    limits.hold(socket, response, LARGE);
+    limits.hold({ socket, identity }, response, LARGE);
   }
-  assert.equal(limits.bytes, 3 * LARGE);
+  assert.equal(budget.responses.bytes, 3 * LARGE);
   const gone = closed(socket);
   socket.destroy();
   await gone;
-  assert.equal(limits.bytes, 0);
+  assert.equal(budget.responses.bytes, 0);
   for (const response of responses) response.emit("close");
-  assert.equal(limits.bytes, 0);
+  assert.equal(budget.responses.bytes, 0);
   const [response] = responses;
   assert.ok(response !== undefined);
-  limits.hold(socket, response, LARGE);
-  assert.equal(limits.bytes, 0, "nobody takes it");
+  limits.hold({ socket, identity }, response, LARGE);
+  assert.equal(budget.responses.bytes, 0, "nobody takes it");
 });
 
 test("requests sent ahead on one connection are limited", async () => {
   using connection = await connectionWith(REQUESTS_AHEAD_MAX + 2);
   const { socket, responses } = connection;
-  const limits = new ResponseLimits(LARGE, GRACE_MS);
+  const budget = budgetOf(64 * LARGE);
+  const limits = new ResponseLimits(budget, GRACE_MS);
   for (const response of responses.slice(0, -1)) limits.admit(socket, response);
   const last = responses.at(-1);
   assert.ok(last !== undefined);

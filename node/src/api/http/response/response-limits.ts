@@ -1,13 +1,13 @@
 /**
- * Bounds what answers that nobody reads can hold in memory: bytes of large responses over all
- * connections, how long these may wait, and requests that a client sends ahead on one connection.
- * Small responses to requests that wait for nobody pass by untouched: they are the hot path.
+ * Bounds the memory of responses that clients don't read. Large responses count against the memory
+ * budget and must be read within a time limit, and a connection can pipeline only a few requests.
+ * Small responses to requests that aren't pipelined skip all of this: they are the hot path.
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { ApiError } from "../../../service/index.ts";
+import { ApiError, type MemoryBudget, type MemoryClient } from "../../../service/index.ts";
 
-/** Answers up to this are bounded by the number of connections alone. */
+/** Responses up to this are bounded by the number of connections alone. */
 const SMALL_BYTES = 65_536;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
@@ -19,82 +19,83 @@ interface Closing {
   once(event: "close", listener: () => void): unknown;
 }
 
-/** What one connection holds. */
-interface Held {
-  /** Requests that came while an earlier one had no whole response yet. */
-  ahead: number;
-  bytes: number;
+interface Requester {
+  readonly socket: Socket;
+  readonly identity: MemoryClient;
+}
+
+/** A large response that its client hasn't read yet. */
+interface Unread {
+  readonly client: MemoryClient;
+  readonly bytes: number;
+}
+
+interface ConnectionState {
+  /** Requests that arrived while an earlier one had no complete response yet. */
+  pipelined: number;
+  readonly unread: Set<Unread>;
 }
 
 export class ResponseLimits {
-  readonly #bytesMax: number;
+  readonly #budget: MemoryBudget;
   readonly #graceMs: number;
-  #bytes = 0;
-  readonly #held = new WeakMap<Socket, Held>();
+  readonly #connections = new WeakMap<Socket, ConnectionState>();
 
-  /**
-   * @param bytesMax of large responses that are not yet taken by the clients' connections
-   * @param graceMs that a client has to take such a response, beside a second for each 64 KiB
-   */
-  constructor(bytesMax: number, graceMs: number) {
-    this.#bytesMax = bytesMax;
+  /** @param graceMs the time to read a large response, in addition to a second for each 64 KiB */
+  constructor(budget: MemoryBudget, graceMs: number) {
+    this.#budget = budget;
     this.#graceMs = graceMs;
   }
 
-  /** Bytes of large responses in memory. */
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** @throws ApiError OVERLOADED for a request that was sent too far ahead of its response */
+  /** @throws ApiError OVERLOADED if the connection has too many pipelined requests */
   admit(socket: Socket, response: ServerResponse): void {
-    // Else the connection is busy with the response to an earlier request.
+    // A response has no socket while the connection is busy with an earlier one.
     if (response.socket !== null) return;
-    const held = this.#heldBy(socket);
-    if (held.ahead >= REQUESTS_AHEAD_MAX) {
+    const state = this.#stateOf(socket);
+    if (state.pipelined >= REQUESTS_AHEAD_MAX) {
       const detail = `${REQUESTS_AHEAD_MAX} requests of this connection wait for their responses`;
       throw new ApiError("OVERLOADED", detail);
     }
-    held.ahead += 1;
+    state.pipelined += 1;
     response.once("close", () => {
-      held.ahead -= 1;
+      state.pipelined -= 1;
     });
   }
 
   /**
-   * Takes room for a response until its client has taken it; one at least has room. A client that
-   * is too slow loses its connection.
+   * Reserves memory for a response until its client has read it. A client that reads too slowly is
+   * disconnected.
    * @throws ApiError OVERLOADED
    */
-  hold(socket: Socket, response: Closing, bytes: number): void {
+  hold({ socket, identity: client }: Requester, response: Closing, bytes: number): void {
     if (bytes <= SMALL_BYTES || socket.destroyed) return;
-    if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) {
-      const detail = `${this.#bytes} bytes of responses wait to be read (limits.responseBytesMax)`;
-      throw new ApiError("OVERLOADED", detail);
-    }
-    const held = this.#heldBy(socket);
-    this.#bytes += bytes;
-    held.bytes += bytes;
-    const cutAfterMs = this.#graceMs + held.bytes / SLOWEST_BYTES_PER_MS;
-    const cut = setTimeout(() => socket.destroy(), cutAfterMs).unref();
+    this.#budget.responses.reserve(client, bytes);
+    const state = this.#stateOf(socket);
+    const unread = { client, bytes };
+    state.unread.add(unread);
+    let unreadBytes = 0;
+    for (const one of state.unread) unreadBytes += one.bytes;
+    const timeoutMs = this.#graceMs + unreadBytes / SLOWEST_BYTES_PER_MS;
+    const timeout = setTimeout(() => socket.destroy(), timeoutMs).unref();
     response.once("close", () => {
-      clearTimeout(cut);
-      this.#release(held, Math.min(bytes, held.bytes));
+      clearTimeout(timeout);
+      this.#release(state, unread);
     });
   }
 
-  /** A response that waits behind another one is not told that the connection is gone. */
-  #heldBy(socket: Socket): Held {
-    const known = this.#held.get(socket);
+  #stateOf(socket: Socket): ConnectionState {
+    const known = this.#connections.get(socket);
     if (known !== undefined) return known;
-    const held: Held = { ahead: 0, bytes: 0 };
-    this.#held.set(socket, held);
-    socket.once("close", () => this.#release(held, held.bytes));
-    return held;
+    const state: ConnectionState = { pipelined: 0, unread: new Set() };
+    this.#connections.set(socket, state);
+    // A response that waits behind another one gets no event when the connection closes.
+    socket.once("close", () => {
+      for (const unread of state.unread) this.#release(state, unread);
+    });
+    return state;
   }
 
-  #release(held: Held, bytes: number): void {
-    held.bytes -= bytes;
-    this.#bytes -= bytes;
+  #release(state: ConnectionState, unread: Unread): void {
+    if (state.unread.delete(unread)) this.#budget.responses.release(unread.client, unread.bytes);
   }
 }

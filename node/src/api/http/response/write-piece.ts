@@ -1,12 +1,12 @@
 /** Answers that are written piece by piece: as fast as the client reads, in turns with others. */
 import type { ServerResponse } from "node:http";
-import type { ReadTurns } from "../../../service/index.ts";
+import type { TaskQueue } from "../../../service/index.ts";
 
 /** Writes a piece. Resolves when more may be written, or the client is gone. */
 export async function writePiece(
   response: ServerResponse,
   piece: Uint8Array | string,
-  turns: ReadTurns,
+  turns: TaskQueue,
 ): Promise<void> {
   return await turns.run(() => {
     // Without this, Node would write after the turn, which then seems to cost nothing.

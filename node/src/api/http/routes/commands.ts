@@ -30,7 +30,7 @@ async function respondToBatch(call: Call<object, BatchRequest>): Promise<Respons
   const { service, caller } = call;
   const endsAt = performance.now() + caller.deadlineMs;
   // Megabytes at once would hold up everything else.
-  const operations = await service.jsonTurns.map(call.body.operations, decodeOperation);
+  const operations = await service.scheduler.bodies.map(call.body.operations, decodeOperation);
   const deadlineMs = Math.max(1, endsAt - performance.now());
   const write = { type: "batch", operations } as const;
   const { revision, puts, deletes } = await service.keys.write({ ...caller, deadlineMs }, write);

@@ -1,7 +1,7 @@
 /** What operators ask of one node: its status, its state hash, a backup. */
 import type { ServerResponse } from "node:http";
 import { headers, nodeStatusSchema, stateHashSchema } from "@kvcluster/protocol";
-import type { Backup, ReadTurns } from "../../../service/index.ts";
+import type { Backup, TaskQueue } from "../../../service/index.ts";
 import { ageHeaders, readStaleLimit, stalenessParameters } from "../request/parameters.ts";
 import { writePiece } from "../response/write-piece.ts";
 import {
@@ -22,7 +22,7 @@ import {
 async function writeBackup(
   backup: Backup,
   response: ServerResponse,
-  turns: ReadTurns,
+  turns: TaskQueue,
 ): Promise<void> {
   try {
     for (let part = await backup.next(); part !== null; part = await backup.next()) {
@@ -59,7 +59,7 @@ async function respondToSnapshot({
       identity.clusterId,
       ...ageHeaders(backup.age),
     ],
-    write: (response) => writeBackup(backup, response, service.writeTurns),
+    write: (response) => writeBackup(backup, response, service.scheduler.sends),
   };
 }
 

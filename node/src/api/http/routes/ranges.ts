@@ -152,7 +152,7 @@ async function respondToList({ caller, service, query }: Call<ListQuery>): Promi
     };
     const about = [...jsonHeaders, headers.revision, String(revision), ...ageHeaders(age)];
     about.push(headers.clusterId, clusterId ?? "");
-    const pieces = await jsonPieces(page, service.jsonTurns);
+    const pieces = await jsonPieces(page, service.scheduler.bodies);
     return { type: "pieces", headers: about, pieces };
   });
 }

@@ -153,7 +153,7 @@ async function respondToTransaction(call: Call<object, TransactionRequest>): Pro
   return await service.transactions.run(caller, transaction, async ({ revision, ...outcome }) => {
     const whole = { type: "transaction", ...transaction } as const;
     const { type: _, ...response } = toResult({ type: "transaction", ...outcome }, whole);
-    const pieces = await jsonPieces({ revision, ...response }, service.jsonTurns);
+    const pieces = await jsonPieces({ revision, ...response }, service.scheduler.bodies);
     const about = [...jsonHeaders, headers.revision, String(revision)];
     return { type: "pieces", headers: about, pieces };
   });

@@ -149,7 +149,7 @@ test("a node that ends tells all who watch, and doesn't wait for them", async ()
 
 test("large changes that clients don't take stay within their room", async () => {
   const bytesMax = 4 * 2 ** 20;
-  await using api = await makeApi(`--limits.responseBytesMax=${bytesMax}`);
+  await using api = await makeApi(`--limits.memoryBudgetBytes=${4 * bytesMax}`);
   const address = await api.server.listen("127.0.0.1:0");
   const { hostname, port } = new URL(`http://${address}`);
   const head = `GET /v1/watch?prefix= HTTP/1.1\r\nHost: x\r\nAuthorization: ${api.bearer()}`;
@@ -161,14 +161,14 @@ test("large changes that clients don't take stay within their room", async () =>
       return socket;
     }),
   );
-  const { watchRoom } = api.setup.service;
+  const { watchBuffers } = api.setup.service;
   const value = Buffer.alloc(2 ** 20);
   // At first, the system takes what nobody reads.
-  for (let puts = 0; watchRoom.bytes < bytesMax / 2; puts += 1) {
+  for (let puts = 0; watchBuffers.bytes < bytesMax / 2; puts += 1) {
     assert.ok(puts < 100, "the system has taken everything");
     await api.send({ method: "PUT", url: "/v1/kv/a", payload: value });
-    assert.ok(watchRoom.bytes <= bytesMax, `${watchRoom.bytes} bytes`);
+    assert.ok(watchBuffers.bytes <= bytesMax, `${watchBuffers.bytes} bytes`);
   }
   for (const socket of sockets) socket.destroy();
-  while (watchRoom.bytes > 0) await setImmediate();
+  while (watchBuffers.bytes > 0) await setImmediate();
 });

@@ -13,10 +13,11 @@ import {
   type KeyOfRange,
   type KeyRange,
   keyToJson,
-  PageSlots,
-  type ReadTurns,
+  type MemoryClient,
+  Semaphore,
+  type TaskQueue,
   type Watch,
-  type WatchRoom,
+  type WatchBuffers,
 } from "../../../service/index.ts";
 import { rangeParameters, readRange } from "../request/parameters.ts";
 import { errorOf, problemResponse } from "../response/problem.ts";
@@ -94,7 +95,7 @@ function isItem(key: KeyOfRange | null): key is KeyOfRange {
   return key !== null;
 }
 
-async function describe(change: Change, withPrevious: boolean, turns: ReadTurns): Promise<string> {
+async function describe(change: Change, withPrevious: boolean, turns: TaskQueue): Promise<string> {
   const current = await change.current();
   const previous = withPrevious ? await change.previous() : null;
   return await turns.run(() => {
@@ -116,7 +117,7 @@ async function describe(change: Change, withPrevious: boolean, turns: ReadTurns)
  * being made waits for the same.
  */
 class Texts {
-  static readonly #making = new PageSlots(MAKING_MAX);
+  static readonly #making = new Semaphore(MAKING_MAX);
   readonly #withPrevious: boolean;
   readonly #texts = new WeakMap<Change, Promise<string>>();
   /** Changes whose texts are kept, the oldest first, and what they take. */
@@ -127,7 +128,7 @@ class Texts {
     this.#withPrevious = withPrevious;
   }
 
-  of(change: Change, turns: ReadTurns): Promise<string> {
+  of(change: Change, turns: TaskQueue): Promise<string> {
     const known = this.#texts.get(change);
     if (known !== undefined) return known;
     const making = this.#make(change, turns);
@@ -135,10 +136,10 @@ class Texts {
     return making;
   }
 
-  async #make(change: Change, turns: ReadTurns): Promise<string> {
+  async #make(change: Change, turns: TaskQueue): Promise<string> {
     let isKept = false;
     try {
-      const text = await Texts.#making.run(Number.POSITIVE_INFINITY, () =>
+      const text = await Texts.#making.run(null, Number.POSITIVE_INFINITY, () =>
         describe(change, this.#withPrevious, turns),
       );
       isKept = text.length <= SMALL_CHARS_MAX;
@@ -168,24 +169,26 @@ const textsWithPrevious = new Texts(true);
 interface Output {
   readonly texts: Texts;
   readonly response: ServerResponse;
-  readonly turns: ReadTurns;
-  readonly room: WatchRoom;
+  readonly turns: TaskQueue;
+  readonly buffers: WatchBuffers;
+  readonly owner: MemoryClient;
 }
 
 /** The text of a change, if there's room for it. Else its length. */
 async function tryText(
   change: Change,
-  { texts, response, turns, room }: Output,
+  { texts, response, turns, buffers, owner }: Output,
 ): Promise<string | number> {
   const text = await texts.of(change, turns);
-  return text.length <= SMALL_CHARS_MAX || room.enter(response, text.length) ? text : text.length;
+  const fits = text.length <= SMALL_CHARS_MAX || buffers.tryReserve(response, owner, text.length);
+  return fits ? text : text.length;
 }
 
 /** Hundreds of clients may wait for room, so none of them has its text meanwhile. */
 async function textOf(change: Change, output: Output): Promise<string> {
   const text = await tryText(change, output);
   if (typeof text === "string") return text;
-  await output.room.await(output.response, text);
+  await output.buffers.reserve(output.response, output.owner, text);
   return await output.texts.of(change, output.turns);
 }
 
@@ -195,7 +198,7 @@ async function textOf(change: Change, output: Output): Promise<string> {
  * the memory of this node.
  */
 async function sendChanges(changes: readonly Change[], output: Output): Promise<void> {
-  const { response, turns, room } = output;
+  const { response, turns, buffers } = output;
   let piece = "";
   /** Characters of `piece` up to the end of its last whole event. */
   let wholeChars = 0;
@@ -218,7 +221,7 @@ async function sendChanges(changes: readonly Change[], output: Output): Promise<
     }
     if (piece.length <= SMALL_CHARS_MAX && at < changes.length - 1) continue;
     await writePiece(response, piece, turns);
-    room.leave(response);
+    buffers.release(response);
     if (response.destroyed) return;
     piece = "";
     wholeChars = 0;
@@ -273,15 +276,21 @@ async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
       // Else a watch whose client has left would take the place of another until it is next told.
       response.once("close", () => watch.close());
       try {
-        const { writeTurns: turns, watchRoom: room } = service;
-        await send(watch, call, { texts, response, turns, room });
+        const { scheduler, watchBuffers: buffers } = service;
+        await send(watch, call, {
+          texts,
+          response,
+          turns: scheduler.sends,
+          buffers,
+          owner: caller.identity,
+        });
       } catch (error) {
         if (response.destroyed) return;
         // The status is sent already, so the reason comes as an event.
         const { body } = problemResponse(errorOf(error, null), "", service.facts.clusterId());
         response.end(`event: error\ndata: ${body}\n\n`);
       } finally {
-        service.watchRoom.leave(response);
+        service.watchBuffers.release(response);
         watch.close();
       }
     },

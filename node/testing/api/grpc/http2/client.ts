@@ -1,6 +1,7 @@
 /** A client that can send any bytes to a connection, without a socket between them. */
 import { setImmediate as turn } from "node:timers/promises";
 import { Connection, type ConnectionSetup } from "../../../../src/api/grpc/http2/connection.ts";
+import { FrameQueue } from "../../../../src/api/grpc/http2/frame-queue.ts";
 import {
   encodeFrame,
   encodeWords,
@@ -13,7 +14,7 @@ import {
 import { encodeHeaders } from "../../../../src/api/grpc/http2/hpack.ts";
 import { encodeSettings } from "../../../../src/api/grpc/http2/settings.ts";
 import type { ServerStream } from "../../../../src/api/grpc/http2/stream.ts";
-import { Turns } from "../../../../src/api/grpc/http2/turns.ts";
+import { Scheduler } from "../../../../src/service/index.ts";
 
 export const requestBlock: Buffer = encodeHeaders({
   ":method": "POST",
@@ -68,7 +69,7 @@ export class RawClient {
     this.connection = new Connection(wire, {
       ...{ headerBytesMax: 16_384, prefaceMs: 10_000, keepAliveMs: 72_000, stalledMs: 30_000 },
       headerNames: new Set(),
-      turns: new Turns(),
+      frameQueue: new FrameQueue(new Scheduler().frames),
       handle: (stream) => {
         this.streams.push(stream);
         return { received: ignore, ended: ignore, drained: ignore, closed };

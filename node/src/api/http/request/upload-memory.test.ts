@@ -2,23 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { makeApi } from "../../../../testing/api/http/api.ts";
-import { UploadBudget } from "../../../service/index.ts";
 import { type BodyLimits, readBody } from "./body-reader.ts";
-
-const overloaded = { code: "OVERLOADED" };
-
-test("uploads share a budget, of which the last quarter is for small ones", () => {
-  const budget = new UploadBudget(1_000_000);
-  budget.reserve(0, 5_000_000);
-  assert.equal(budget.bytes, 5_000_000, "one upload fits, whatever its size");
-  assert.throws(() => budget.reserve(0, 1), overloaded);
-  budget.release(5_000_000);
-  budget.reserve(0, 700_000);
-  assert.throws(() => budget.reserve(0, 65_537), overloaded);
-  budget.reserve(0, 65_536);
-  assert.throws(() => budget.reserve(65_536, 1), overloaded);
-  assert.equal(budget.bytes, 765_536, "a rejected reservation takes nothing");
-});
 
 interface Outcome {
   readonly error: Error | null;

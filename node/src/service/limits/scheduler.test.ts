@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { READ_TURN_MS, ReadTurns } from "./read-turns.ts";
+import { QUEUE_MS_MAX, Scheduler } from "./scheduler.ts";
 
 test("reads that wait for the disk leave most of each turn to other work", async () => {
   let nowMs = 0;
@@ -10,12 +10,12 @@ test("reads that wait for the disk leave most of each turn to other work", async
     if (turn < 10) setImmediate(count);
   };
   setImmediate(count);
-  const turns = new ReadTurns(() => nowMs);
+  const turns = new Scheduler(() => nowMs).reads;
   const read = (ms: number) => (): number => {
     nowMs += ms;
     return turn;
   };
-  const slow = Promise.all([1, 2, 3].map(() => turns.run(read(READ_TURN_MS))));
+  const slow = Promise.all([1, 2, 3].map(() => turns.run(read(QUEUE_MS_MAX))));
   const failed = turns.run(() => assert.fail("damaged"));
   const quick = Promise.all([1, 2, 3].map(() => turns.run(read(1))));
   const ended = assert.rejects(failed, /damaged/);
@@ -32,8 +32,8 @@ test("work on many items takes as many turns as it needs, one item at least in e
     if (turn < 10) setImmediate(count);
   };
   setImmediate(count);
-  const turns = new ReadTurns(() => nowMs);
-  const tookMs = [1, 2, READ_TURN_MS, 2 * READ_TURN_MS, 1, 1];
+  const turns = new Scheduler(() => nowMs).reads;
+  const tookMs = [1, 2, QUEUE_MS_MAX, 2 * QUEUE_MS_MAX, 1, 1];
   const done = await turns.map(tookMs, (ms, place) => {
     nowMs += ms;
     return { place, turn };
@@ -52,11 +52,11 @@ test("work on many items takes as many turns as it needs, one item at least in e
 
 test("a read doesn't wait until large batches are done, nor a whole turn for each", async () => {
   let nowMs = 0;
-  const turns = new ReadTurns(() => nowMs);
+  const turns = new Scheduler(() => nowMs).reads;
   const work = (ms: number): void => {
     nowMs += ms;
   };
-  const items = Array.from({ length: 2 * READ_TURN_MS }, () => 1);
+  const items = Array.from({ length: 2 * QUEUE_MS_MAX }, () => 1);
   const batches = [1, 2, 3].map(() => turns.map(items, work));
   assert.equal(await turns.run(() => nowMs), 3);
   await Promise.all(batches);

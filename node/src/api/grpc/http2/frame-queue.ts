@@ -1,0 +1,43 @@
+/**
+ * Makes the connections of a server wait for the node's scheduler when they send many frames. A
+ * minimal request has a dozen bytes, so one read from each of a few sockets could otherwise delay
+ * heartbeats for seconds.
+ */
+import type { TaskQueue } from "../../../service/index.ts";
+
+/** The estimated cost of a frame, which saves reading the clock. A time slice has 1,024 at most. */
+export const FRAME_MS: number = 10 / 1024;
+/** Unauthenticated connections that can wait. Each holds up to three reads of 64 KiB. */
+export const WAITING_ANONYMOUS_MAX = 256;
+
+export class FrameQueue {
+  readonly #tasks: TaskQueue;
+  readonly #waiting = new Set<() => void>();
+  readonly #anonymous = new Set<() => void>();
+
+  constructor(tasks: TaskQueue) {
+    this.#tasks = tasks;
+  }
+
+  get hasTime(): boolean {
+    return this.#tasks.hasTime;
+  }
+
+  countFrame(): void {
+    this.#tasks.charge(FRAME_MS);
+  }
+
+  /** Calls `resume` in a later time slice. Returns false if too many connections wait already. */
+  wait(resume: () => void, isAuthenticated: boolean): boolean {
+    if (!isAuthenticated && this.#anonymous.size >= WAITING_ANONYMOUS_MAX) return false;
+    if (!isAuthenticated) this.#anonymous.add(resume);
+    if (this.#waiting.has(resume)) return true;
+    this.#waiting.add(resume);
+    this.#tasks.defer(() => {
+      this.#waiting.delete(resume);
+      this.#anonymous.delete(resume);
+      resume();
+    });
+    return true;
+  }
+}

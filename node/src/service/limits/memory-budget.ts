@@ -1,0 +1,277 @@
+/**
+ * The memory that a node spends on its clients' requests: one budget for all APIs, sized by
+ * `limits.memoryBudgetBytes`. It's divided like the shared buffer of a network switch:
+ *
+ * - Each kind of use has a guaranteed share that no other kind can take. Beyond that share, it
+ *   borrows from the rest of the budget, up to its maximum.
+ * - Half of a kind's guaranteed share is set aside for clients that use little of that kind.
+ * - A client that uses more must leave free memory in proportion to what it holds (dynamic
+ *   thresholds, Choudhury and Hahne 1998).
+ * - A request that is alone in its kind always fits. So the budget can be exceeded by one request
+ *   of each kind, and other limits bound the size of a request.
+ *
+ * Requests can't deadlock. `reserve` never waits. A caller that waits for memory holds none of that
+ * kind, and can continue at the latest when that kind is empty, whatever the other kinds hold. Only
+ * transactions wait while they hold another kind: they wait for pages, which wait for nothing.
+ */
+import type { LimitsConfig } from "../../config/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { Identity } from "../authorization.ts";
+import { Semaphore } from "./semaphore.ts";
+
+/** The client that memory is charged to. null: all unauthenticated clients together. */
+export type MemoryClient = Pick<Identity, "issuer" | "subject"> | null;
+
+/** The current use and the limits of one kind, in bytes. */
+export interface MemoryUsage {
+  /** A key of `SHARES`, or `page`. */
+  readonly kind: string;
+  readonly bytes: number;
+  readonly guaranteedBytes: number;
+  readonly bytesMax: number;
+}
+
+/** Shares are given in 64ths of the budget, which are mebibytes on the smallest node. */
+const PARTS = 64;
+/** The guaranteed parts, with those of pages, add up to 46. The other 18 can be borrowed. */
+const SHARES = {
+  upload: { guaranteed: 8, max: 20 },
+  response: { guaranteed: 8, max: 26 },
+  stream: { guaranteed: 4, max: 22 },
+  watch: { guaranteed: 4, max: 20 },
+  transaction: { guaranteed: 2, max: 8 },
+  anonymous_upload: { guaranteed: 1, max: 1 },
+  anonymous_response: { guaranteed: 2, max: 2 },
+  anonymous_stream: { guaranteed: 1, max: 4 },
+} as const;
+/** Pages don't borrow. One thread builds them, so more at a time wouldn't be faster. */
+const PAGE_PARTS = 16;
+/** For a moment, a page exists as rows, as decrypted values, as text and as bytes. */
+const PAGE_COPIES = 4;
+
+/** The number of light clients that can use their whole share of a kind at the same time. */
+export const LIGHT_CLIENTS = 4;
+/**
+ * Larger requests are rejected earlier, so that they can't block the small ones of their client.
+ */
+export const SMALL_REQUEST_BYTES = 65_536;
+/** Bytes that a client may hold for each free byte: alone, it gets 4/5 or 2/3 of what it could. */
+const HELD_PER_FREE_BYTE = { small: 4, large: 2 } as const;
+/** With this many accounts in a pool, the empty ones are deleted. */
+export const ACCOUNTS_MAX = 4096;
+
+interface Account {
+  bytes: number;
+}
+
+/** What is guaranteed to no kind and isn't borrowed. Negative while a lone request exceeds it. */
+interface Spare {
+  bytes: number;
+}
+
+/** The accounting of one kind, for either authenticated or unauthenticated clients. */
+class Pool {
+  readonly kind: string;
+  readonly guaranteedBytes: number;
+  readonly bytesMax: number;
+  /** Unauthenticated clients can't be distinguished, so they have no shares of their own. */
+  readonly #isAnonymous: boolean;
+  bytes = 0;
+  readonly #spare: Spare;
+  /** Set aside for light clients: those that hold at most `#clientShareBytes`. */
+  readonly #setAsideBytes: number;
+  readonly #clientShareBytes: number;
+  #lightBytes = 0;
+  /** By issuer, then by subject. Empty accounts stay, so that a request allocates nothing. */
+  readonly #accounts = new Map<string, Map<string, Account>>();
+  readonly #anonymous: Account = { bytes: 0 };
+  #accountCount = 0;
+  #sweepAt = ACCOUNTS_MAX;
+
+  constructor(kind: keyof typeof SHARES, partBytes: number, spare: Spare) {
+    this.kind = kind;
+    this.#spare = spare;
+    this.guaranteedBytes = SHARES[kind].guaranteed * partBytes;
+    this.bytesMax = SHARES[kind].max * partBytes;
+    this.#isAnonymous = kind.startsWith("anonymous");
+    this.#setAsideBytes = this.#isAnonymous ? 0 : Math.floor(this.guaranteedBytes / 2);
+    this.#clientShareBytes = Math.floor(this.#setAsideBytes / LIGHT_CLIENTS);
+  }
+
+  get accountCount(): number {
+    return this.#accountCount;
+  }
+
+  /** What is in use or still set aside. */
+  get #committedBytes(): number {
+    return this.bytes + Math.max(0, this.#setAsideBytes - this.#lightBytes);
+  }
+
+  get #borrowedBytes(): number {
+    return Math.max(0, this.#committedBytes - this.guaranteedBytes);
+  }
+
+  /** How much more this pool could commit. Negative if it has too much. */
+  get #freeBytes(): number {
+    const borrowableBytes = Math.max(0, this.#spare.bytes + this.#borrowedBytes);
+    return Math.min(this.bytesMax, this.guaranteedBytes + borrowableBytes) - this.#committedBytes;
+  }
+
+  tryAdd(account: Account, bytes: number, heldBytes: number): boolean {
+    const committedBytes = this.#committedBytes;
+    const isAlone = this.bytes <= heldBytes;
+    const ownBytes = account.bytes;
+    this.add(account, bytes);
+    // If no more is committed than before, the memory was set aside for this client.
+    if (isAlone || this.#committedBytes <= committedBytes) return true;
+    const size = heldBytes + bytes <= SMALL_REQUEST_BYTES ? "small" : "large";
+    const isExempt = this.#isAnonymous || this.#isLight(account);
+    if (this.#freeBytes >= (isExempt ? 0 : ownBytes / HELD_PER_FREE_BYTE[size])) return true;
+    this.add(account, -bytes);
+    return false;
+  }
+
+  /** @param bytes negative to release */
+  add(account: Account, bytes: number): void {
+    this.#spare.bytes += this.#borrowedBytes;
+    if (this.#isLight(account)) this.#lightBytes -= account.bytes;
+    account.bytes += bytes;
+    if (this.#isLight(account)) this.#lightBytes += account.bytes;
+    this.bytes += bytes;
+    this.#spare.bytes -= this.#borrowedBytes;
+  }
+
+  accountOf(client: MemoryClient): Account {
+    if (client === null) return this.#anonymous;
+    return this.#accounts.get(client.issuer)?.get(client.subject) ?? this.#open(client);
+  }
+
+  #isLight(account: Account): boolean {
+    return account.bytes <= this.#clientShareBytes;
+  }
+
+  #open({ issuer, subject }: NonNullable<MemoryClient>): Account {
+    if (this.#accountCount >= this.#sweepAt) this.#sweep();
+    const account = { bytes: 0 };
+    const subjects = this.#accounts.get(issuer) ?? new Map<string, Account>();
+    this.#accounts.set(issuer, subjects.set(subject, account));
+    this.#accountCount += 1;
+    return account;
+  }
+
+  #sweep(): void {
+    this.#accountCount = 0;
+    for (const [issuer, subjects] of this.#accounts) {
+      for (const [subject, { bytes }] of subjects) if (bytes === 0) subjects.delete(subject);
+      if (subjects.size === 0) this.#accounts.delete(issuer);
+      this.#accountCount += subjects.size;
+    }
+    // Each remaining account has a request or a stream, and both are limited.
+    this.#sweepAt = Math.max(ACCOUNTS_MAX, 2 * this.#accountCount);
+  }
+}
+
+/** One kind of use of the budget. Only `MemoryBudget` creates these. */
+export class MemoryKind {
+  readonly #authenticated: Pool;
+  readonly #anonymous: Pool;
+
+  constructor(authenticated: Pool, anonymous: Pool = authenticated) {
+    this.#authenticated = authenticated;
+    this.#anonymous = anonymous;
+  }
+
+  /** Bytes that authenticated clients hold. */
+  get bytes(): number {
+    return this.#authenticated.bytes;
+  }
+
+  /**
+   * Reserves memory until `release` is called for the same client.
+   * @param heldBytes what the same request already holds of this kind
+   * @throws ApiError OVERLOADED; nothing is reserved then
+   */
+  reserve(client: MemoryClient, bytes: number, heldBytes = 0): void {
+    if (this.tryReserve(client, bytes, heldBytes)) return;
+    const pool = this.#poolOf(client);
+    const what = `not enough memory for this ${this.#authenticated.kind}`;
+    const own = `this client holds ${pool.accountOf(client).bytes} of ${pool.bytes} bytes in use`;
+    throw new ApiError("OVERLOADED", `${what}: ${own} (limits.memoryBudgetBytes)`);
+  }
+
+  /** Like `reserve`, but returns false instead of throwing. */
+  tryReserve(client: MemoryClient, bytes: number, heldBytes = 0): boolean {
+    const pool = this.#poolOf(client);
+    return pool.tryAdd(pool.accountOf(client), bytes, heldBytes);
+  }
+
+  /** Reserves memory even if none is free. The caller lets only one request at a time do this. */
+  overdraw(client: MemoryClient, bytes: number): void {
+    const pool = this.#poolOf(client);
+    pool.add(pool.accountOf(client), bytes);
+  }
+
+  /** Returns all or part of a reservation to the budget. */
+  release(client: MemoryClient, bytes: number): void {
+    if (bytes === 0) return;
+    const pool = this.#poolOf(client);
+    pool.add(pool.accountOf(client), -bytes);
+  }
+
+  #poolOf(client: MemoryClient): Pool {
+    return client === null ? this.#anonymous : this.#authenticated;
+  }
+}
+
+/** A node has one budget. Example: `memory.uploads.reserve(identity, body.length)`. */
+export class MemoryBudget {
+  /** Request bodies, from their first byte until their response. */
+  readonly uploads: MemoryKind;
+  /** Large responses, until their clients have read them. */
+  readonly responses: MemoryKind;
+  /** Open gRPC streams with their headers. */
+  readonly streams: MemoryKind;
+  /** Large watch events, until their clients have read them. Use them through `WatchBuffers`. */
+  readonly watches: MemoryKind;
+  /** The rows that running transactions have read. */
+  readonly transactions: MemoryKind;
+  /** Lists and range reads take a slot here while they build a page. */
+  readonly pages: Semaphore;
+  readonly #pageBytes: number;
+  readonly #pageShareBytes: number;
+  readonly #pools: Pool[] = [];
+
+  constructor(limits: Pick<LimitsConfig, "memoryBudgetBytes" | "pageBytesMax">) {
+    const partBytes = Math.floor(limits.memoryBudgetBytes / PARTS);
+    this.#pageBytes = PAGE_COPIES * limits.pageBytesMax;
+    this.#pageShareBytes = PAGE_PARTS * partBytes;
+    this.pages = new Semaphore(Math.max(1, Math.floor(this.#pageShareBytes / this.#pageBytes)));
+    const spare = { bytes: limits.memoryBudgetBytes - this.#pageShareBytes };
+    const createPool = (kind: keyof typeof SHARES): Pool => {
+      const pool = new Pool(kind, partBytes, spare);
+      spare.bytes -= pool.guaranteedBytes;
+      this.#pools.push(pool);
+      return pool;
+    };
+    this.uploads = new MemoryKind(createPool("upload"), createPool("anonymous_upload"));
+    this.responses = new MemoryKind(createPool("response"), createPool("anonymous_response"));
+    this.streams = new MemoryKind(createPool("stream"), createPool("anonymous_stream"));
+    this.watches = new MemoryKind(createPool("watch"));
+    this.transactions = new MemoryKind(createPool("transaction"));
+  }
+
+  /** The number of client accounts in memory. */
+  get accountCount(): number {
+    return this.#pools.reduce((sum, pool) => sum + pool.accountCount, 0);
+  }
+
+  /** Returns the use of every kind. A page counts with its largest possible size. */
+  usage(): readonly MemoryUsage[] {
+    const pools = this.#pools.map(({ kind, bytes, guaranteedBytes, bytesMax }) => {
+      return { kind, bytes, guaranteedBytes, bytesMax };
+    });
+    const bytes = this.pages.inUse * this.#pageBytes;
+    const bytesMax = this.#pageShareBytes;
+    return [...pools, { kind: "page", bytes, guaranteedBytes: bytesMax, bytesMax }];
+  }
+}

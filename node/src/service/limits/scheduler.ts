@@ -1,0 +1,149 @@
+/**
+ * Shares the event loop between the work for clients and Raft. That work is synchronous: a read can
+ * wait for the disk, and thousands of watches can have an event to send. Too much of it in one
+ * iteration of the loop would delay heartbeats until the followers elect another leader.
+ *
+ * So all of it gets one time slice per iteration, and the rest waits for the next slice. Each kind
+ * of work has its own queue with a guaranteed part of the slice, so no kind can starve another.
+ */
+
+/** For all queues together. Heartbeats are due every 100 ms, and a task can overrun the slice. */
+export const TIME_SLICE_MS = 20;
+/** The most that one queue gets of a slice. */
+export const QUEUE_MS_MAX = 10;
+/** What a queue gets even if the others have used up the slice. */
+export const QUEUE_GUARANTEED_MS = 2;
+/** `map` yields after this long, so a read waits for one step of each large batch, not for all. */
+const STEP_MS = 1;
+
+/** What the queues of a scheduler share. */
+interface TimeSlice {
+  spentMs: number;
+  readonly monotonicMs: () => number;
+  /** Starts a new slice in the next iteration of the event loop. */
+  readonly requestNext: () => void;
+}
+
+/** The tasks of one kind of work. They run in order. */
+export class TaskQueue {
+  /** Of the current slice. Only the scheduler resets it. */
+  spentMs = 0;
+  /** Only the scheduler takes tasks from it. */
+  readonly waiting: (() => void)[] = [];
+  readonly #slice: TimeSlice;
+
+  constructor(slice: TimeSlice) {
+    this.#slice = slice;
+  }
+
+  /** Whether this queue may do more work in the current slice. */
+  get hasTime(): boolean {
+    if (this.spentMs < QUEUE_GUARANTEED_MS) return true;
+    return this.spentMs < QUEUE_MS_MAX && this.#slice.spentMs < TIME_SLICE_MS;
+  }
+
+  /** Runs a synchronous task: at once if there's time left, otherwise in a later slice. */
+  run<T>(task: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const begin = (): void => {
+        try {
+          resolve(this.#measure(task));
+        } catch (error) {
+          reject(error);
+        }
+      };
+      if (this.waiting.length === 0 && this.hasTime) begin();
+      else this.defer(begin);
+    });
+  }
+
+  /** Like `Array.prototype.map`, but lets other tasks run after each millisecond. */
+  async map<T, R>(items: readonly T[], act: (item: T, index: number) => R): Promise<readonly R[]> {
+    const { monotonicMs } = this.#slice;
+    const results: R[] = [];
+    for (let next = 0; next < items.length; next = results.length) {
+      await this.run(() => {
+        const endMs = monotonicMs() + STEP_MS;
+        for (const item of items.slice(next)) {
+          results.push(act(item, results.length));
+          if (monotonicMs() >= endMs) break;
+        }
+      });
+    }
+    return results;
+  }
+
+  /** Runs a task in a later slice. It must not throw, and reports its own time with `charge`. */
+  defer(task: () => void): void {
+    this.waiting.push(task);
+    this.#slice.requestNext();
+  }
+
+  /** Counts work against the current slice. */
+  charge(ms: number): void {
+    this.spentMs += ms;
+    this.#slice.spentMs += ms;
+    // Until then, a slice can span several iterations, which saves a callback in each of them.
+    if (!this.hasTime) this.#slice.requestNext();
+  }
+
+  #measure<T>(task: () => T): T {
+    const startedMs = this.#slice.monotonicMs();
+    try {
+      return task();
+    } finally {
+      this.charge(this.#slice.monotonicMs() - startedMs);
+    }
+  }
+}
+
+/** A node has one scheduler for all its APIs. */
+export class Scheduler {
+  /** Reads of the store, and the encryption and decryption of their values. */
+  readonly reads: TaskQueue;
+  /** What watches and backups send. */
+  readonly sends: TaskQueue;
+  /** Encoding and decoding of long bodies, which must not wait behind every busy watch. */
+  readonly bodies: TaskQueue;
+  /** Requests on gRPC streams, such as lease renewals. */
+  readonly streamRequests: TaskQueue;
+  /** Incoming HTTP/2 frames. */
+  readonly frames: TaskQueue;
+  readonly #queues: readonly TaskQueue[];
+  readonly #slice: TimeSlice;
+  #isNextRequested = false;
+
+  constructor(monotonicMs: () => number = () => performance.now()) {
+    this.#slice = { spentMs: 0, monotonicMs, requestNext: () => this.#requestNext() };
+    this.reads = new TaskQueue(this.#slice);
+    this.sends = new TaskQueue(this.#slice);
+    this.bodies = new TaskQueue(this.#slice);
+    this.streamRequests = new TaskQueue(this.#slice);
+    this.frames = new TaskQueue(this.#slice);
+    this.#queues = [this.reads, this.sends, this.bodies, this.streamRequests, this.frames];
+  }
+
+  #requestNext(): void {
+    if (this.#isNextRequested) return;
+    this.#isNextRequested = true;
+    setImmediate(() => this.#beginSlice());
+  }
+
+  #beginSlice(): void {
+    this.#isNextRequested = false;
+    this.#slice.spentMs = 0;
+    for (const queue of this.#queues) queue.spentMs = 0;
+    for (let queue = this.#next(); queue !== null; queue = this.#next()) queue.waiting.shift()?.();
+    if (this.#queues.some(({ waiting }) => waiting.length > 0)) this.#requestNext();
+  }
+
+  /** Of the queues that can run a task, the one that has had the least time. */
+  #next(): TaskQueue | null {
+    let next: TaskQueue | null = null;
+    for (const queue of this.#queues) {
+      if (queue.waiting.length === 0 || !queue.hasTime) continue;
+      if (next === null || queue.spentMs < next.spentMs) next = queue;
+    }
+    return next;
+  }
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Semaphore } from "./semaphore.ts";
+
+test("a limited number of tasks run at a time, in order, also after a failure", async () => {
+  const slots = new Semaphore(2);
+  const started: number[] = [];
+  const ends: (() => void)[] = [];
+  const pages = [0, 1, 2, 3].map((n) =>
+    slots.run(null, 60_000, async () => {
+      started.push(n);
+      await new Promise<void>((resolve) => ends.push(resolve));
+      if (n === 0) throw new Error("unreadable");
+      return n;
+    }),
+  );
+  const failed = assert.rejects(pages[0] ?? Promise.resolve(), /unreadable/);
+  assert.deepEqual(started, [0, 1]);
+  ends[0]?.();
+  await failed;
+  assert.deepEqual(started, [0, 1, 2]);
+  ends[1]?.();
+  assert.equal(await pages[1], 1);
+  assert.deepEqual(started, [0, 1, 2, 3]);
+  for (const end of ends) end();
+  assert.deepEqual(await Promise.all(pages.slice(2)), [2, 3]);
+  assert.equal(await slots.run(null, 60_000, async () => 5), 5);
+});
+
+test("a task whose slot comes after its deadline doesn't run", async () => {
+  const slots = new Semaphore(1);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const first = slots.run(null, 60_000, () => promise);
+  const late = slots.run(null, 0, () => assert.fail("built"));
+  const rejected = assert.rejects(late, { code: "DEADLINE_EXCEEDED" });
+  resolve();
+  await Promise.all([first, rejected]);
+  assert.equal(await slots.run(null, 60_000, async () => 5), 5);
+});
+
+test("waiting clients are served round-robin", async () => {
+  const slots = new Semaphore(1);
+  const started: string[] = [];
+  const run = (subject: string) =>
+    slots.run({ issuer: "", subject }, 60_000, async () => void started.push(subject));
+  await Promise.all([..."aaaaabbc"].map(run));
+  assert.equal(started.join(""), "aabcabaa");
+  assert.equal(slots.inUse, 0);
+});

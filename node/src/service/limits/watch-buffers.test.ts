@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryBudget } from "./memory-budget.ts";
+import { WatchBuffers } from "./watch-buffers.ts";
+
+const MIB = 2 ** 20;
+const client = { issuer: "", subject: "watcher" };
+
+function makeConnection() {
+  const connection = {
+    destroyed: false,
+    destroy: () => {
+      connection.destroyed = true;
+    },
+  };
+  return connection;
+}
+
+function makeBuffers(monotonicMs: () => number): WatchBuffers {
+  const budget = new MemoryBudget({ memoryBudgetBytes: 64 * MIB, pageBytesMax: MIB });
+  return new WatchBuffers(budget, monotonicMs);
+}
+
+test("the connections that have held memory the longest are closed when it's needed", () => {
+  let nowMs = 0;
+  const buffers = makeBuffers(() => nowMs);
+  const [first, second, third, fourth] = [0, 1, 2, 3].map(makeConnection);
+  assert.ok(first && second && third && fourth);
+  assert.ok(buffers.tryReserve(first, client, 100 * MIB), "a lone event fits, whatever its size");
+  assert.equal(buffers.tryReserve(second, client, 6 * MIB), false);
+  nowMs = 5_000;
+  assert.ok(buffers.tryReserve(second, client, 6 * MIB));
+  assert.deepEqual([first.destroyed, buffers.bytes], [true, 6 * MIB]);
+  assert.ok(buffers.tryReserve(third, client, 6 * MIB));
+  nowMs = 9_999;
+  assert.equal(buffers.tryReserve(fourth, client, 6 * MIB), false);
+  nowMs = 10_000;
+  assert.ok(buffers.tryReserve(fourth, client, 6 * MIB));
+  assert.deepEqual([second.destroyed, third.destroyed, buffers.bytes], [true, false, 12 * MIB]);
+  assert.ok(buffers.tryReserve(fourth, client, MIB));
+  assert.equal(buffers.bytes, 7 * MIB, "a connection has one reservation");
+  for (const connection of [first, third, fourth]) buffers.release(connection);
+  assert.equal(buffers.bytes, 0);
+});
+
+test("a connection that closes stops waiting and reserves nothing", async () => {
+  const buffers = makeBuffers(() => 0);
+  const [first, second] = [makeConnection(), makeConnection()];
+  buffers.tryReserve(first, client, 20 * MIB);
+  const waiting = buffers.reserve(second, client, MIB);
+  second.destroy();
+  await waiting;
+  assert.equal(buffers.bytes, 20 * MIB);
+});

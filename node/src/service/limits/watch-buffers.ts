@@ -1,0 +1,72 @@
+/**
+ * The large watch events that clients haven't read yet. They count against the memory budget. When
+ * a watch needs memory and none is free, the connections that have held theirs the longest are
+ * closed. Their clients can reconnect and resume after their last event.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
+
+/** A client has at least this long to read an event. */
+const READ_GRACE_MS = 5_000;
+/** How often a waiting watch retries. */
+const RETRY_MS = 50;
+
+/** The response or stream that a watch writes to. */
+interface Connection {
+  readonly destroyed: boolean;
+  destroy(): unknown;
+}
+
+interface Reservation {
+  readonly client: MemoryClient;
+  readonly bytes: number;
+  readonly sinceMs: number;
+}
+
+export class WatchBuffers {
+  readonly #budget: MemoryBudget;
+  readonly #monotonicMs: () => number;
+  /** One for each connection. The oldest comes first. */
+  readonly #reservations = new Map<Connection, Reservation>();
+
+  constructor(budget: MemoryBudget, monotonicMs: () => number = () => performance.now()) {
+    this.#budget = budget;
+    this.#monotonicMs = monotonicMs;
+  }
+
+  /** Bytes that clients haven't read yet. */
+  get bytes(): number {
+    return this.#budget.watches.bytes;
+  }
+
+  /**
+   * Replaces the connection's reservation. Returns false, and holds nothing, if memory is short.
+   */
+  tryReserve(connection: Connection, client: MemoryClient, bytes: number): boolean {
+    this.release(connection);
+    const nowMs = this.#monotonicMs();
+    while (!this.#budget.watches.tryReserve(client, bytes)) {
+      const [oldest] = this.#reservations;
+      if (oldest === undefined || nowMs - oldest[1].sinceMs < READ_GRACE_MS) return false;
+      this.release(oldest[0]);
+      oldest[0].destroy();
+    }
+    this.#reservations.set(connection, { client, bytes, sinceMs: nowMs });
+    return true;
+  }
+
+  /** Waits until `tryReserve` succeeds or the connection is closed. */
+  async reserve(connection: Connection, client: MemoryClient, bytes: number): Promise<void> {
+    while (!connection.destroyed && !this.tryReserve(connection, client, bytes)) {
+      await pause(RETRY_MS);
+    }
+  }
+
+  /** Does nothing if the connection has no reservation. */
+  release(connection: Connection): void {
+    const reservation = this.#reservations.get(connection);
+    if (reservation === undefined) return;
+    this.#reservations.delete(connection);
+    this.#budget.watches.release(reservation.client, reservation.bytes);
+  }
+}
