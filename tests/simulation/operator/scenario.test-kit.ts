@@ -107,10 +107,10 @@ function isAtRest(result: ReconcileResult | "killed"): boolean {
   if (result.type === "gone") return true;
   const { failures, status } = result;
   const progressing = status.conditions?.find(({ type }) => type === "Progressing");
-  // A repair that never ends makes the cluster Stalled, and Progressing False.
-  return (
-    failures.length === 0 && progressing?.status === "False" && progressing.reason !== "Repairing"
-  );
+  // A repair or an action that never ends makes the cluster Stalled, and Progressing False.
+  const isRepeating = status.conditions?.some(({ message }) => message.includes("had no effect"));
+  const isBusy = isRepeating === true || progressing?.reason === "Repairing";
+  return failures.length === 0 && progressing?.status === "False" && !isBusy;
 }
 
 /** What counts at the end: no ids, versions or times, which differ from run to run. */

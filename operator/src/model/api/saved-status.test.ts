@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterWith } from "../../../testing/model/desired/desired.ts";
+import { observeSavedStatus, patchedMetadata } from "../desired/kept-metadata.ts";
 import { SAVED_STATUS_ANNOTATION } from "../names.ts";
 import { readSavedStatus, saveStatus } from "./saved-status.ts";
 
@@ -17,4 +18,20 @@ test("an invalid annotation is ignored, and so is an unknown field", () => {
     assert.equal(read(text), null, text);
   }
   assert.deepEqual(read('{"clusterId":"c","newer":1}'), { clusterId: "c" });
+});
+
+test("another cluster's annotation stays on a claim until a member uses the claim", () => {
+  const annotations = saveStatus(clusterWith({}, { clusterId: "earlier" }));
+  const metadata = { name: "data-store-3", namespace: "test", annotations };
+  const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };
+  const savedWith = (name: string, status = {}): unknown => {
+    const members = [{ name, nodeId: 1, role: "voter", health: "healthy" }] as const;
+    const cluster = clusterWith({}, { clusterId: "c1", members: [...members], ...status });
+    const isUnsaved = observeSavedStatus(cluster, claim).unsaved !== undefined;
+    const patched = { ...annotations, ...patchedMetadata(cluster, claim).metadata.annotations };
+    return [readSavedStatus(patched)?.clusterId, isUnsaved];
+  };
+  assert.deepEqual(savedWith("store-0"), ["earlier", false]);
+  assert.deepEqual(savedWith("store-3"), ["c1", true]);
+  assert.deepEqual(savedWith("store-0", { recoveredFrom: "earlier" }), ["c1", true]);
 });

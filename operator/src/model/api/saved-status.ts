@@ -42,6 +42,11 @@ export function saveStatus({ status }: KVCluster): Annotations {
     : { [SAVED_STATUS_ANNOTATION]: canonicalJson(savedPartOf(status)) };
 }
 
+/** Whether a claim's saved status describes neither this cluster nor the one that it recovered. */
+export function isFromOtherCluster(saved: SavedStatus, { status }: KVCluster): boolean {
+  return ![status?.clusterId, status?.recoveredFrom].includes(saved.clusterId);
+}
+
 /** Returns null if the annotation is missing or invalid. Ignores the fields of newer versions. */
 export function readSavedStatus(annotations: Annotations = {}): SavedStatus | null {
   const text = annotations[SAVED_STATUS_ANNOTATION];

@@ -2,7 +2,7 @@
  * Labels and annotations of volume claims and Secrets, which are not applied as a whole: others
  * make them, too, and what others have added stays.
  */
-import { readSavedStatus, saveStatus } from "../api/saved-status.ts";
+import { isFromOtherCluster, readSavedStatus, saveStatus } from "../api/saved-status.ts";
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject, ObservedClaim } from "../observed.ts";
 import { keepAnnotations } from "../pruning.ts";
@@ -35,8 +35,19 @@ export function keptMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
 export function patchedMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
   const kept = keptMetadata(cluster, live);
   if (live.kind !== "PersistentVolumeClaim") return kept;
-  const annotations = { ...kept.metadata.annotations, ...saveStatus(cluster) };
+  const annotations = { ...kept.metadata.annotations, ...statusToSave(cluster, live) };
   return { ...kept, metadata: { ...kept.metadata, annotations } };
+}
+
+/**
+ * A retained claim of an earlier cluster keeps its annotation until a member uses the claim. While
+ * its node doesn't respond, the annotation is the only evidence that the data isn't ours to delete.
+ */
+function statusToSave(cluster: KVCluster, { metadata }: KubeObject): Texts {
+  const saved = readSavedStatus(metadata.annotations);
+  const isUsed = cluster.status?.members?.some(({ name }) => metadata.name.endsWith(`-${name}`));
+  const isForeign = saved !== null && isFromOtherCluster(saved, cluster) && isUsed !== true;
+  return isForeign ? {} : saveStatus(cluster);
 }
 
 /** What a live claim's annotations say about the status. */
@@ -49,7 +60,7 @@ export function observeSavedStatus(
   const wanted = {
     apiVersion,
     kind,
-    metadata: { name, namespace, annotations: saveStatus(cluster) },
+    metadata: { name, namespace, annotations: statusToSave(cluster, claim) },
   };
   const savedStatus = readSavedStatus(metadata.annotations);
   const unsaved = differencesFrom(wanted, claim);

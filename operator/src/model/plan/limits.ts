@@ -33,6 +33,8 @@ export const stallsAfterMs = {
   failing: 120_000,
   /** What an autoscaler, a reboot or a certificate issuer may still solve. */
   slow: 300_000,
+  /** An action that every pass plans again. Longer than any fallback of the steps. */
+  repeated: 600_000,
 } as const;
 /**
  * A KVRestore waits this long for pods that are ready but don't respond to the operator. Kubernetes

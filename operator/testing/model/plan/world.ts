@@ -29,7 +29,13 @@ import { SimRecovery } from "./world-recovery.ts";
 import { SimRestore } from "./world-restore.ts";
 import { checkData, Violation } from "./world-rules.ts";
 import { SimStore } from "./world-store.ts";
-import { resizeClaim, storageClassOf, storedQuantity, type VolumeGrowth } from "./world-volumes.ts";
+import {
+  observeAnnotations,
+  resizeClaim,
+  storageClassOf,
+  storedQuantity,
+  type VolumeGrowth,
+} from "./world-volumes.ts";
 
 type ActionOf<Type> = Extract<KubeAction, { readonly type: Type }>;
 
@@ -419,6 +425,7 @@ export class World {
     const claim = [...claims, ...inactiveClaims].find((one) => one.name === name);
     if (claim === undefined) return;
     claim.isOwned = isOwned;
+    if (observeAnnotations(this.cluster, claim).unsaved === undefined) return;
     claim.annotations = { ...claim.annotations, ...saveStatus(this.cluster) };
   }
 

@@ -3,6 +3,7 @@
  * new volume can't fix is no reason: a pod that crashes, finds no Kubernetes node or misses a
  * Secret, an image that is wrong, a learner that is catching up.
  */
+import { isFromOtherCluster } from "../../api/saved-status.ts";
 import { compareQuantities } from "../../quantity.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 import { type Facts, isWanted } from "./facts.ts";
@@ -70,6 +71,12 @@ export function whyDoomed({ claim }: Place): string | null {
   return claim?.isDeleting === true
     ? `volume claim ${claim.name} was deleted, and its data exists only as long as the pod`
     : null;
+}
+
+/** The ID of the earlier cluster that left this bound claim behind. Null if there is none. */
+export function foreignClusterOf({ cluster }: Facts, { claim }: Place): string | null {
+  if (claim?.savedStatus === undefined || claim.phase === "Pending") return null;
+  return isFromOtherCluster(claim.savedStatus, cluster) ? claim.savedStatus.clusterId : null;
 }
 
 /** Why the node at this place can't come back by itself; null when it can, or a person must act. */

@@ -65,10 +65,17 @@ export function whyRecoveryIsRequired(facts: Facts): string | null {
   if (otherVoterSets(facts).some((voters) => mayFormQuorum(facts, voters))) return null;
   const { name, namespace } = cluster.metadata;
   const survivors = members.filter((member) => whyDataIsGone(facts, member) === null);
+  // A node halts on any damage, but its volume may hold the only copy of the latest writes.
+  const corrupt = members.filter(({ place }) => place?.standing === "corrupt");
+  const keep =
+    corrupt.length === 0
+      ? ""
+      : `Keep the volumes of ${corrupt.map((member) => member.name).join(", ")}, which may still ` +
+        "be partly readable. ";
   const remedy =
     survivors.length === 0
-      ? "No member has usable data: restore a backup (docs/operations/backup.md)"
-      : `Don't delete the volumes of ${survivors.map((member) => member.name).join(", ")}. ` +
+      ? `No member has usable data: restore a backup (docs/operations/backup.md). ${keep}`.trimEnd()
+      : `${keep}Don't delete the volumes of ${survivors.map((member) => member.name).join(", ")}. ` +
         `To recover from them, run: kubectl kv recover ${name} -n ${namespace}`;
   const count = `at most ${left} of ${quorum.voters} voters have their data`;
   return `${count}, ${quorum.needed} are needed; ${lost.join("; ")}. Waiting won't help. ${remedy}`;

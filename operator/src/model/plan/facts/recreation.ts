@@ -3,8 +3,9 @@
  * docs/operations/recreate.md lists every object.
  */
 import type { SavedStatus } from "../../api/saved-status.ts";
+import type { KVClusterStatus } from "../../api/types.ts";
 import type { Observed } from "../../observed.ts";
-import { isGoing } from "./store-views.ts";
+import { isGoing, storeViewsOf } from "./store-views.ts";
 
 /**
  * The status that an earlier KVCluster of this name saved on its retained claims. Null if there is
@@ -19,14 +20,25 @@ export function inheritedStatus({ cluster, claims }: Observed): SavedStatus | nu
 
 /**
  * Fills the gaps in a recreated KVCluster's status. The cluster ID still has to come from the
- * nodes: the user may have replaced the data on purpose.
+ * nodes: the user may have replaced the data on purpose. If so, only the image and the last
+ * restart are inherited.
  */
 export function withInheritedStatus(observed: Observed): Observed {
-  const inherited = inheritedStatus(observed);
-  if (inherited === null) return observed;
-  const { clusterId: _, ...fields } = inherited;
   const { cluster } = observed;
-  return { ...observed, cluster: { ...cluster, status: { ...fields, ...cluster.status } } };
+  if (cluster.status?.clusterId !== undefined) return observed;
+  const { clusterId: savedId, ...saved } = inheritedStatus(observed) ?? {};
+  const status = { ...saved, ...cluster.status };
+  const withStatus = (one: KVClusterStatus): Observed => ({
+    ...observed,
+    cluster: { ...cluster, status: one },
+  });
+  // These fields describe a store. An earlier pass may have copied them before the nodes responded.
+  const { recoveredFrom: _f, replacements: _s, replacing: _r, storageMove: _m, ...rest } = status;
+  if (savedId === undefined) return cluster.status === undefined ? observed : withStatus(rest);
+  if ((storeViewsOf(observed).clusterId ?? savedId) === savedId) return withStatus(status);
+  // It was the earlier store that no longer needed the older keys.
+  const { encryption: _e, ...ofPods } = rest;
+  return withStatus(ofPods);
 }
 
 /** The last `kubectl rollout restart`. The status remembers it while there is no StatefulSet. */

@@ -4,6 +4,7 @@
  * soon as it is True, so every cause has to last first, and a new spec gets its own grace period.
  */
 import type { KVClusterStatus } from "../../api/types.ts";
+import { stableHash } from "../../desired/stable-hash.ts";
 import { type History, hasLasted, recordSymptoms } from "../facts/symptoms.ts";
 import { stallsAfterMs } from "../limits.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
@@ -18,6 +19,8 @@ export interface Obstacle {
   readonly reason: StalledReason;
   readonly message: string;
   readonly stallsAfterMs: number;
+  /** Identifies the actions that the operator is taking. Other actions are progress. */
+  readonly attempt?: string;
 }
 
 export interface Stall {
@@ -35,15 +38,16 @@ interface StallHistory extends History {
 /** @param obstacles most severe first */
 export function findStalled(obstacles: readonly Obstacle[], history: StallHistory): Stall {
   const { live, generation } = history;
-  const symptomOf = ({ reason, stallsAfterMs: ms }: Obstacle): string =>
-    `Stalled/${generation}/${reason}/${ms / 1000}s`;
+  const symptomOf = ({ reason, stallsAfterMs: ms, attempt }: Obstacle): string =>
+    `Stalled/${generation}/${attempt ?? reason}/${ms / 1000}s`;
   const before = conditionOf(live, "Stalled");
   // One cause often turns into another, such as PodFailing into RollFailing.
   const wasStalled = before?.status === "True" && before.observedGeneration === generation;
   const lasting = obstacles.find((obstacle) =>
     hasLasted(history, { symptom: symptomOf(obstacle), ms: obstacle.stallsAfterMs }),
   );
-  const cause = lasting ?? (wasStalled ? obstacles[0] : undefined);
+  const cause =
+    lasting ?? (wasStalled ? obstacles.find(({ attempt }) => attempt === undefined) : undefined);
   const finding: Stall["finding"] =
     cause === undefined
       ? { status: "False", reason: "AsExpected", message: "no lasting obstacle is known" }
@@ -59,7 +63,7 @@ export function findObstacles(
   problems: readonly Problem[],
   outcome: StepsOutcome,
 ): readonly Obstacle[] {
-  if (outcome.act !== null) return [];
+  if (outcome.act !== null) return [toRepetition(outcome.act)];
   const lasting = problems.flatMap(({ reason, message, stallsAfterMs: ms }) =>
     ms === undefined ? [] : [{ reason, message, stallsAfterMs: ms }],
   );
@@ -69,6 +73,20 @@ export function findObstacles(
     return [{ reason, message, stallsAfterMs: patienceWith(event) }];
   });
   return [...lasting, ...blocked];
+}
+
+/**
+ * An action is progress only while it is new. One that keeps failing with a transient error, or
+ * succeeds without an effect, also keeps every later step from running.
+ */
+function toRepetition({ reason, message, actions }: NonNullable<StepsOutcome["act"]>): Obstacle {
+  const ms = stallsAfterMs.repeated;
+  return {
+    reason,
+    message: `${message}; this has had no effect for ${ms / 60_000} minutes`,
+    stallsAfterMs: ms,
+    attempt: stableHash(actions.map((action) => ({ ...action, why: undefined }))),
+  };
 }
 
 /** Adds an action that keeps failing to the obstacles of a planned status. */

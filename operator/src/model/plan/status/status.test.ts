@@ -248,7 +248,9 @@ test("the status says whether waiting can bring a quorum back", () => {
     assert.match(message, /volumes of demo-0\. .* kubectl kv recover demo -n test$/);
   }
   const [, message = ""] = verdict({ nodes: { 0: "corrupt", 1: "blank", 2: "blank" } });
-  assert.match(message, /No member has usable data: restore a backup/);
+  assert.match(message, /No member has usable data: restore a backup.* Keep the volumes of demo-0/);
+  const [, corrupt = ""] = verdict({ nodes: { 1: "blank", 2: "corrupt" } });
+  assert.match(corrupt, /Keep the volumes of demo-2, .* Don't delete the volumes of demo-0\./);
   assert.equal(verdict({ nodes: all("blank") })[0], "DataLost False True");
 });
 
@@ -260,6 +262,44 @@ test("a grace period survives the operator, and a clock that was ahead doesn't e
   const first = statusAt(NOW, ahead);
   assert.deepEqual(statusAt(NOW + 59_000, first), first);
   assert.equal(statusAt(NOW + 60_000, first).conditions?.[2]?.reason, "PodFailing");
+});
+
+test("an action that is repeated without effect stalls the cluster, and a new one doesn't", () => {
+  // A finalizer keeps the removed member's pod, so every pass deletes it again.
+  const stuck = (uid: string): Scene => ({
+    voters: [0, 1],
+    nodes: { 2: "unreachable" },
+    podChanges: { 2: { uid, deletingUntil: NOW - 1 } },
+    claimChanges: { 2: { isDeleting: true } },
+  });
+  const statusAt = (now: number, scene: Scene, status: KVClusterStatus): KVClusterStatus =>
+    planner({ ...observe({ ...scene, status }), now }, defaults).status;
+  const stalledOf = ({ conditions }: KVClusterStatus): string =>
+    `${conditions?.[4]?.status} ${conditions?.[4]?.reason}`;
+  const first = statusAt(NOW, stuck("a"), remembered);
+  assert.equal(stalledOf(statusAt(NOW + 599_000, stuck("a"), first)), "False AsExpected");
+  const stalled = statusAt(NOW + 600_000, stuck("a"), first);
+  assert.equal(stalledOf(stalled), "True Replacing");
+  assert.match(stalled.conditions?.[4]?.message ?? "", /demo-2.* no effect for 10 minutes/);
+  assert.equal(stalledOf(statusAt(NOW + 601_000, stuck("b"), stalled)), "False AsExpected");
+});
+
+test("a recreated KVCluster inherits the state of its own store only", () => {
+  const saved = { image: "kv:0", recoveredFrom: "older", replacements: ["2026-01-01T23:00:00Z"] };
+  const statusAfter = (status: KVClusterStatus, scene: Scene, clusterId?: string) => {
+    const claim = clusterId === undefined ? {} : { savedStatus: { ...saved, clusterId } };
+    return planner(observe({ ...scene, status, claimChanges: { 0: claim } }), defaults).status;
+  };
+  const inheritedBy = ({ image, recoveredFrom, replacements }: KVClusterStatus) => ({
+    ...{ image, recoveredFrom, replacements },
+  });
+  const nothing = { image: "kv:0", recoveredFrom: undefined, replacements: undefined };
+  // The status is first written before any node responds.
+  const starting = statusAfter({}, { nodes: all("starting") }, "earlier");
+  assert.deepEqual(inheritedBy(statusAfter(starting, {}, CLUSTER_ID)), saved);
+  assert.deepEqual(inheritedBy(statusAfter(starting, {}, "earlier")), nothing);
+  // The user has removed the annotation to start with an empty store.
+  assert.equal(statusAfter(starting, { nodes: all("blank") }).recoveredFrom, undefined);
 });
 
 test("a node that restarts does not make the cluster Degraded", () => {

@@ -8,7 +8,7 @@ import { membersMax } from "../../desired/tls.ts";
 import { podName } from "../../names.ts";
 import { type Facts, isOutdated, isSafeWithout, isWanted, memberAt } from "../facts/facts.ts";
 import { describePlace, isStuck, type Place } from "../facts/instances.ts";
-import { whyDoomed } from "../facts/loss.ts";
+import { foreignClusterOf, whyDoomed } from "../facts/loss.ts";
 import { describeLag, type MemberFact } from "../facts/member-facts.ts";
 import { replacingOf } from "../facts/replacements.ts";
 import { hasFormerClass, isTemplateCurrent } from "../facts/storage-move.ts";
@@ -57,7 +57,8 @@ function hasUnusedClaim(facts: Facts, place: Place): boolean {
   if (!isWanted(facts, ordinal) || memberAt(facts, place) !== null) return false;
   if (claim.phase === "Pending" || standing === "blank") return true;
   if (standing !== "unreachable" || pod === null) return false;
-  // A prepared claim may hold another cluster's data, which the operator never deletes.
+  // A retained or prepared claim may hold another cluster's data, which the operator never deletes.
+  if (foreignClusterOf(facts, place) !== null) return false;
   const isOurs = claim.requestedClass !== undefined || replacingOf(facts).includes(name);
   return isOurs && isStuck(pod, facts.now);
 }
@@ -161,6 +162,11 @@ function whyNotProvisioned(facts: Facts, name: string): string | null {
   if (place?.pod == null || place.standing !== "unreachable") return null;
   const { pod, claim } = place;
   if (!isStuck(pod, now) || now - pod.readySince <= STUCK_AFTER_MS) return null;
+  const foreign = foreignClusterOf(facts, place);
+  if (foreign !== null) {
+    const owner = `volume claim ${claim?.name} belongs to cluster ${foreign}`;
+    return `${owner} (delete it if you don't need its data), and ${describePlace(place)}`;
+  }
   const unbound =
     claim?.phase === "Pending" ? `volume claim ${claim.name} has no volume, and ` : "";
   return `${unbound}${describePlace(place)}`;

@@ -82,3 +82,12 @@ test("a claim whose deletion was begun takes its pod along, so that no member st
   const scene = { voters: [0, 1], nodes: { 2: "blank" }, claimChanges } as const;
   assert.deepEqual(respond(removedNodes, scene), ["deletePod demo-2"]);
 });
+
+test("a claim of an earlier cluster is kept if its node is corrupt or unreachable", () => {
+  const podChanges = { 2: { isReady: false, isMachineSilent: true } };
+  const claimChanges = { 2: { savedStatus: { clusterId: "earlier" } } };
+  for (const state of ["corrupt", "unreachable"] as const) {
+    const scene = { voters: [0, 1], nodes: { 2: state }, podChanges, claimChanges };
+    assert.equal(respond(removedNodes, scene), null, state);
+  }
+});

@@ -5,7 +5,7 @@
  */
 import { type Facts, isWanted, memberAt } from "../facts/facts.ts";
 import type { Place } from "../facts/instances.ts";
-import { hasOversizedClaim, whyUnreachable } from "../facts/loss.ts";
+import { foreignClusterOf, hasOversizedClaim, whyUnreachable } from "../facts/loss.ts";
 import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { event, type Step } from "./step.ts";
 
@@ -33,6 +33,8 @@ function whyDiscarded(facts: Facts, place: Place): string | null {
   if (standing === "removed") {
     return nodeId === null ? "it was removed" : `node ${nodeId} was removed`;
   }
+  // The operator never deletes another cluster's data.
+  if (foreignClusterOf(facts, place) !== null && claim?.isDeleting !== true) return null;
   if (standing === "corrupt") return "its data are corrupt";
   // Begun by a pass that was stopped, or by a person: no member may ever stand on it.
   if (claim?.isDeleting === true) return "its claim is being deleted";

@@ -1,0 +1,35 @@
+/** tests/simulation/operator/storage-class.test.ts covers whole moves. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { makeCluster, makeSpec } from "../../../../testing/model/plan/plan.ts";
+import { CLUSTER_ID, type Scene } from "../../../../testing/model/plan/scene.ts";
+import { respond } from "../../../../testing/model/plan/steps.ts";
+import { requestedClassOf } from "../../desired/stateful-set.ts";
+import { moveVolumes } from "./move-volumes.ts";
+
+/** The extra member's pod crashes on a bound claim of the former class. */
+function extraClaimOf(clusterId: string): Scene {
+  const storage = { ...makeSpec().storage, storageClassName: "fast" };
+  const slow = { storageClassName: "slow", requestedClass: "slow" };
+  return {
+    spec: { storage },
+    status: { clusterId: CLUSTER_ID, storageMove: { remaining: [], extraMember: "demo-3" } },
+    statefulSet: { requestedClass: requestedClassOf(makeCluster({ storage })) },
+    pods: 4,
+    voters: [0, 1, 2],
+    nodes: { 3: "unreachable" },
+    podChanges: { 3: { problem: "CrashLoopBackOff" } },
+    claimChanges: { 0: slow, 1: slow, 2: slow, 3: { ...slow, savedStatus: { clusterId } } },
+  };
+}
+
+test("a move recreates the cluster's own unused claim, but keeps an earlier cluster's", () => {
+  assert.deepEqual(respond(moveVolumes, extraClaimOf(CLUSTER_ID)), [
+    "deleteClaim data-demo-3",
+    "deletePod demo-3",
+  ]);
+  assert.match(
+    String(respond(moveVolumes, extraClaimOf("earlier"))),
+    /^blocked MoveBlocked: .*volume claim data-demo-3 belongs to cluster earlier/,
+  );
+});
