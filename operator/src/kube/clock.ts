@@ -1,7 +1,4 @@
-/**
- * Time as everything in this directory gets it: injected, so that tests decide when it passes. Owns
- * the one real implementation and what is built from its timer.
- */
+/** The clock of this directory. It is injected, so that tests control time. */
 
 export interface KubeClock {
   /** ms since the epoch; may jump. For what people and the API server read. */
@@ -78,4 +75,9 @@ export class Deadline {
     this.#cancel();
     this.#parent?.removeEventListener("abort", this.#abort);
   }
+}
+
+/** Formats ms since the epoch as metav1.MicroTime, which Leases and Events require. */
+export function microTime(ms: number): string {
+  return new Date(ms).toISOString().replace("Z", "000Z");
 }

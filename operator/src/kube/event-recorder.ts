@@ -7,10 +7,10 @@ import { createHash } from "node:crypto";
 import { API_GROUP, API_VERSION, type EventIntent, type KVCluster } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import { isKubeError } from "./client/kube-error.ts";
-import { microTime } from "./client/micro-time.ts";
 import { createObject, patchObject } from "./client/objects.ts";
 import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
+import { microTime } from "./clock.ts";
 
 export interface EventRecorderOptions {
   readonly connection: KubeConnection;

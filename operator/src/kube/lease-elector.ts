@@ -8,7 +8,6 @@
 import type { KubeConnection } from "./client/connection.ts";
 import { at, type LiveObject, numberOf, recordOf, textOf } from "./client/decode-json.ts";
 import { isKubeError, KubeError } from "./client/kube-error.ts";
-import { microTime } from "./client/micro-time.ts";
 import {
   createObject,
   type ObjectKey,
@@ -17,7 +16,7 @@ import {
   type Target,
 } from "./client/objects.ts";
 import { resources } from "./client/resources.ts";
-import { Deadline, type KubeClock, pause } from "./clock.ts";
+import { Deadline, type KubeClock, microTime, pause } from "./clock.ts";
 
 export interface LeaseElectorOptions {
   readonly connection: KubeConnection;

@@ -8,7 +8,7 @@ import type {
   StoreAction,
 } from "../model/index.ts";
 import type { StoreResult } from "../reconcile/index.ts";
-import type { HandOvers } from "./hand-overs.ts";
+import type { HandOvers } from "./leadership-transfers.ts";
 import { MembersError } from "./members-error.ts";
 
 export type AddressesOf = typeof memberAddresses;

@@ -9,11 +9,11 @@ import type {
   StoreResult,
 } from "../reconcile/index.ts";
 import { confirmMembers } from "./confirm-members.ts";
-import { HandOvers } from "./hand-overs.ts";
+import { HandOvers } from "./leadership-transfers.ts";
 import { toMembersError } from "./members-error.ts";
 import { type EndpointOf, NodeConnections, podEndpoint } from "./node-connections.ts";
+import { surveyNode } from "./query-node.ts";
 import { type AddressesOf, executeStoreAction } from "./store-actions.ts";
-import { surveyNode } from "./survey.ts";
 
 export interface StoreMembersOptions {
   /** Where a pod is asked; its address and the client port unless given. */

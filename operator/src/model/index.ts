@@ -1,16 +1,18 @@
 /** Exports of the pure model: the resource, what was observed, what may be done. */
-export { kvClusterCrd, kvRestoreCrd, resourceNames } from "./api/crd.ts";
+export {
+  judgeSchemaVersion,
+  kvClusterCrd,
+  kvRestoreCrd,
+  resourceNames,
+  SCHEMA_VERSION,
+  SCHEMA_VERSION_ANNOTATION,
+  type SchemaFault,
+} from "./api/crd.ts";
 export { type Decoded, decodeKVCluster, isKVRestore } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";
 export { isJsonObject, type Json, type JsonObject } from "./api/json.ts";
 export { restoreStructure } from "./api/restore-schema.ts";
 export { NAME_LENGTH_MAX, rootStructure } from "./api/schema.ts";
-export {
-  judgeSchemaVersion,
-  SCHEMA_VERSION,
-  SCHEMA_VERSION_ANNOTATION,
-  type SchemaFault,
-} from "./api/schema-version.ts";
 export { conditionTypes, statusLimits } from "./api/status-schema.ts";
 export type {
   Condition,
@@ -22,15 +24,22 @@ export type {
   Rejection,
   TlsMode,
 } from "./api/types.ts";
-export { controllerRef, retainedMetadata } from "./desired/child-metadata.ts";
+export { keepAnnotations } from "./desired/argo-cd.ts";
 export { childKey, desiredChildren, isNeededByPods } from "./desired/children.ts";
 export { trustedCaCerts } from "./desired/config/ca-config-map.ts";
 export { differencesFrom, differsFrom } from "./desired/difference.ts";
 export type { DesiredInputs } from "./desired/inputs.ts";
-export { keptMetadata, observeSavedStatus, patchedMetadata } from "./desired/kept-metadata.ts";
+export {
+  controllerRef,
+  keptMetadata,
+  observeSavedStatus,
+  patchedMetadata,
+  retainedMetadata,
+} from "./desired/metadata.ts";
 export { type Alert, runbookOf } from "./desired/monitoring/alert.ts";
 export { operatorAlerts, operatorRuleGroups } from "./desired/monitoring/operator-alerts.ts";
 export { clusterAlerts, clusterRuleGroups } from "./desired/monitoring/prometheus-rule.ts";
+export { type Mutation, mutationOf } from "./desired/mutations.ts";
 export { canonicalJson } from "./desired/stable-hash.ts";
 export {
   CLIENTS_CERTIFICATE,
@@ -44,6 +53,7 @@ export {
   serviceHosts,
   tlsModeOf,
 } from "./desired/tls.ts";
+export type { KubeObject, OwnerReference } from "./kube-object.ts";
 export {
   API_GROUP,
   API_VERSION,
@@ -78,7 +88,6 @@ export {
 export type {
   Capabilities,
   IssuerView,
-  KubeObject,
   NodePhase,
   NodeView,
   Observed,
@@ -94,7 +103,6 @@ export type {
   ObservedSecret,
   ObservedStatefulSet,
   OperatorDefaults,
-  OwnerReference,
   RecoveryOutcome,
   RejectedPod,
   RestoreOutcome,
@@ -110,7 +118,6 @@ export type {
   StoreAction,
 } from "./plan/action.ts";
 export { planChildren } from "./plan/children/children.ts";
-export { type Mutation, mutationOf } from "./plan/children/mutations.ts";
 export { namedConfigMaps } from "./plan/children/named-config-maps.ts";
 export { plan } from "./plan/plan.ts";
 export { currentGeneration } from "./plan/recovery/volume-generation.ts";
@@ -120,6 +127,5 @@ export { type NeededSecret, neededSecrets } from "./plan/secrets/secrets.ts";
 export { conditionOf } from "./plan/status/condition.ts";
 export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
 export { withFailedAction } from "./plan/status/stalled.ts";
-export { keepAnnotations } from "./pruning.ts";
 export { bytesOf, compareQuantities, parseQuantity } from "./quantity.ts";
 export { formatTime, parseTime } from "./time.ts";

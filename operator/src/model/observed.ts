@@ -2,38 +2,14 @@
  * What one pass of the reconciler saw: Kubernetes' objects and what each node said of itself. One
  * immutable value, plain JSON; `plan` reads nothing else.
  */
+
 import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
 import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
+import type { Mutation } from "./desired/mutations.ts";
+import type { KubeObject } from "./kube-object.ts";
 import type { Scheme } from "./names.ts";
-import type { Mutation } from "./plan/children/mutations.ts";
-
-/** A Kubernetes object as JSON, kind known. */
-export interface KubeObject {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly metadata: {
-    readonly name: string;
-    readonly namespace: string;
-    readonly uid?: string;
-    readonly resourceVersion?: string;
-    readonly labels?: Readonly<Record<string, string>>;
-    readonly annotations?: Readonly<Record<string, string>>;
-    readonly ownerReferences?: readonly OwnerReference[];
-    readonly deletionTimestamp?: string;
-  };
-  readonly [field: string]: unknown;
-}
-
-export interface OwnerReference {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly name: string;
-  readonly uid: string;
-  readonly controller?: boolean;
-  readonly blockOwnerDeletion?: boolean;
-}
 
 export interface ObservedStatefulSet {
   readonly uid: string;

@@ -1,9 +1,8 @@
-/** Carries out what was decided, each action at most once in a pass. */
+/** Executes the planned actions, each at most once in a pass. */
 import type { Action, StoreAction } from "../model/index.ts";
 import { actionKey, changesStatefulSet, type Held, heldBy, isStoreAction } from "./action-kinds.ts";
-import type { Attempts } from "./attempts.ts";
 import type { Decision } from "./decision.ts";
-import { describeAction, type Failure } from "./failure.ts";
+import { type Attempts, describeAction, type Failure } from "./failure.ts";
 import type { KubePort, MembersPort, StoreAccess } from "./ports.ts";
 import type { StatusWriter } from "./status-writer.ts";
 

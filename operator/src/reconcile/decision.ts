@@ -1,11 +1,9 @@
 /** The newest that a pass has read of its cluster, and what follows from it. */
 import type { EventIntent, KVCluster, NodeView, Observed, Plan } from "../model/index.ts";
 import { isStoreAction } from "./action-kinds.ts";
-import { ClusterLost } from "./attempts.ts";
-import { describeAction } from "./failure.ts";
+import { ClusterLost, describeAction } from "./failure.ts";
 import { isManagedBy } from "./operator-class.ts";
-import type { KubeView } from "./ports.ts";
-import type { ReconcileParts } from "./reconcile.ts";
+import type { KubeView, ReconcileParts } from "./ports.ts";
 
 export class Decision {
   readonly #parts: ReconcileParts;

@@ -1,6 +1,6 @@
 /**
- * What went wrong in a pass, as a value: told in the resource's status, logged and counted by the
- * controller. Pure; knows errors of `kube/` and `members/` only by their `code`.
+ * The failures of a pass, as values. The status reports them, and the controller logs and counts
+ * them. Errors of `kube/` and `members/` are identified only by their `code`.
  */
 import type { Action } from "../model/index.ts";
 
@@ -83,5 +83,27 @@ export function describeAction(action: Action): string {
       return `${action.type === "removeMember" ? "remove" : "move"} member ${action.member}`;
     case "transferLeadership":
       return `hand leadership to ${action.to ?? "the best voter"}`;
+  }
+}
+
+/** The KVCluster is gone, another one has its name, or another operator manages it now. */
+export class ClusterLost extends Error {
+  override readonly name = "ClusterLost";
+}
+
+export class Attempts {
+  readonly failures: Failure[] = [];
+
+  /** @returns null when it was done */
+  async make(what: string, task: () => Promise<void>): Promise<Failure | null> {
+    try {
+      await task();
+      return null;
+    } catch (error) {
+      if (error instanceof ClusterLost) throw error;
+      const failure = toFailure(what, error);
+      this.failures.push(failure);
+      return failure;
+    }
   }
 }

@@ -9,8 +9,10 @@ export type {
   KubeView,
   MembersPort,
   NodeAccess,
+  Planner,
   ReadMode,
+  ReconcileParts,
   StoreAccess,
   StoreResult,
 } from "./ports.ts";
-export { type Planner, type ReconcileParts, type ReconcileResult, reconcile } from "./reconcile.ts";
+export { type ReconcileResult, reconcile } from "./reconcile.ts";

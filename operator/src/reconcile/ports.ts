@@ -7,6 +7,8 @@ import type {
   NodeView,
   Observed,
   ObservedPod,
+  OperatorDefaults,
+  Plan,
   StoreAction,
 } from "../model/index.ts";
 
@@ -106,4 +108,17 @@ export interface ClusterKey {
 export interface Clock {
   /** ms since the epoch. */
   now(): number;
+}
+
+/** `plan` of the model. Pure. */
+export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
+
+export interface ReconcileParts {
+  readonly kube: KubePort;
+  readonly members: MembersPort;
+  readonly clock: Clock;
+  readonly plan: Planner;
+  /** Clusters of another class are left alone. */
+  readonly operatorClass: string;
+  readonly defaults: OperatorDefaults;
 }

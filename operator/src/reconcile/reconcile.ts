@@ -1,28 +1,27 @@
-/** The entry point to a pass: which clusters get one, and what comes of it. */
-import type {
-  KVCluster,
-  KVClusterStatus,
-  Observed,
-  OperatorDefaults,
-  Plan,
+/**
+ * One reconcile pass over one KVCluster: observe, plan, execute, write the status. A pass is level-
+ * triggered and keeps no state: if the process is killed between two writes, the next pass
+ * continues from what it observes (docs/adr/0004-operator-pass.md).
+ *
+ * The order keeps it safe. Kubernetes objects are repaired from the caches before the nodes are
+ * queried, so an unavailable store never blocks a repair. Irreversible actions and all requests to
+ * the store are planned on a fresh read. At most one action changes the store in a pass. The status
+ * is written even if actions failed.
+ */
+import {
+  conditionOf,
+  type KVCluster,
+  type KVClusterStatus,
+  type NodeView,
+  trustedCaCerts,
 } from "../model/index.ts";
-import type { Failure } from "./failure.ts";
+import { isRepair } from "./action-kinds.ts";
+import { ActionRunner } from "./action-runner.ts";
+import { Decision } from "./decision.ts";
+import { Attempts, ClusterLost, type Failure, isRejection } from "./failure.ts";
 import { isManagedBy, otherOperatorEvent } from "./operator-class.ts";
-import { Pass } from "./pass.ts";
-import type { Clock, ClusterKey, KubePort, MembersPort } from "./ports.ts";
-
-/** `plan` of the model. Pure. */
-export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
-
-export interface ReconcileParts {
-  readonly kube: KubePort;
-  readonly members: MembersPort;
-  readonly clock: Clock;
-  readonly plan: Planner;
-  /** Clusters of another class are left alone. */
-  readonly operatorClass: string;
-  readonly defaults: OperatorDefaults;
-}
+import type { ClusterKey, KubeView, ReconcileParts, StoreAccess } from "./ports.ts";
+import { StatusWriter } from "./status-writer.ts";
 
 export type ReconcileResult =
   /**
@@ -58,4 +57,116 @@ export async function reconcile(parts: ReconcileParts, key: ClusterKey): Promise
     return { type: "gone" };
   }
   return await new Pass(parts, cluster).run();
+}
+
+/** After something that cannot be taken back, its outcome is looked at soon. */
+const REQUEUE_AFTER_CHANGE_MS = 1_000;
+
+/** What others have to end first is not asked for again and again. */
+const RETRY_REJECTION_MS = 5_000;
+
+export class Pass {
+  readonly #parts: ReconcileParts;
+  readonly #attempts = new Attempts();
+  readonly #decision: Decision;
+  readonly #writer: StatusWriter;
+  readonly #runner: ActionRunner;
+
+  constructor(parts: ReconcileParts, cluster: KVCluster) {
+    const { kube, members, clock, operatorClass } = parts;
+    const attempts = this.#attempts;
+    const decision = new Decision(parts, cluster);
+    this.#parts = parts;
+    this.#decision = decision;
+    this.#writer = new StatusWriter({ kube, clock, operatorClass, decision, attempts });
+    this.#runner = new ActionRunner({ kube, members, decision, attempts, writer: this.#writer });
+  }
+
+  async run(): Promise<ReconcileResult> {
+    const attempts = this.#attempts;
+    const writer = this.#writer;
+    try {
+      const failure = await attempts.make("record the operator's class", () => writer.claim());
+      if (failure === null) await attempts.make("look at the cluster", () => this.#work());
+      await attempts.make("write the status", () => writer.tell());
+    } catch (error) {
+      if (error instanceof ClusterLost) return { type: "gone" };
+      throw error;
+    }
+    return this.#result();
+  }
+
+  async #work(): Promise<void> {
+    const decision = this.#decision;
+    const runner = this.#runner;
+    const seen = await this.#parts.kube.look(decision.cluster);
+    const repairs = decision.make(seen, []).actions.filter(isRepair);
+    await runner.execute(repairs, null);
+    const access = await this.#askNodes(seen);
+    if (access === null) return decision.drop();
+    const { actions } = decision.make(seen, access.nodes);
+    if (runner.open(actions).every(isRepair)) await runner.execute(actions, access);
+    else await this.#workOnFreshRead(seen, access);
+  }
+
+  async #workOnFreshRead(seen: KubeView, access: StoreAccess): Promise<void> {
+    const cluster = await this.#decision.refresh();
+    const now = await this.#parts.kube.look(cluster, "fresh");
+    const nodes = access.nodes.filter((node) => isSamePod(node, seen, now));
+    const { actions } = this.#decision.make(now, nodes);
+    await this.#runner.execute(actions, { ...access, pods: now.pods, nodes });
+  }
+
+  /**
+   * Without a secret there is no store to ask: it is made before the first pod starts.
+   * @returns null when asking failed as a whole; a node that does not respond is a response
+   */
+  async #askNodes(view: KubeView): Promise<StoreAccess | null> {
+    const { kube, members } = this.#parts;
+    const { cluster } = this.#decision;
+    const known = { pods: view.pods, caCerts: trustedCaCerts(view) };
+    let access: StoreAccess = { ...known, nodes: [], secret: new Uint8Array() };
+    const failure = await this.#attempts.make("ask the nodes", async () => {
+      const secret = await kube.adminSecret(cluster);
+      if (secret === null) return;
+      const nodes = await members.survey(cluster, { ...known, secret });
+      access = { ...known, secret, nodes };
+    });
+    return failure === null ? access : null;
+  }
+
+  #result(): ReconcileResult {
+    const { plan, cluster } = this.#decision;
+    const { done, hasChangedMuch } = this.#runner;
+    const { failures } = this.#attempts;
+    const isHeldBack = failures.length > 0 && failures.every((one) => this.#isHarmless(one));
+    const plannedMs = plan?.requeueAfterMs ?? REQUEUE_AFTER_CHANGE_MS;
+    return {
+      type: "reconciled",
+      cluster,
+      status: this.#writer.status(),
+      done,
+      failures,
+      ...(isHeldBack ? { retryAfterMs: RETRY_REJECTION_MS } : {}),
+      requeueAfterMs: hasChangedMuch ? Math.min(plannedMs, REQUEUE_AFTER_CHANGE_MS) : plannedMs,
+    };
+  }
+
+  /**
+   * Whether work goes on beside this failure. It must not wait for the backoff of an object that
+   * may be forbidden forever.
+   */
+  #isHarmless(failure: Failure): boolean {
+    if (isRejection(failure)) return true;
+    const progressing = conditionOf(this.#decision.plan?.status, "Progressing");
+    const isUnderWay = progressing?.status === "True" && progressing.reason !== "Repairing";
+    return isUnderWay && this.#runner.hasPassedBy(failure);
+  }
+}
+
+/** What a node said counts for the pod that was asked, not for its successor of the same name. */
+function isSamePod(node: NodeView, seen: KubeView, now: KubeView): boolean {
+  const asked = seen.pods.find(({ name }) => name === node.pod);
+  const found = now.pods.find(({ name }) => name === node.pod);
+  return asked !== undefined && asked.uid === found?.uid && asked.ip === found.ip;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Condition, KVClusterStatus } from "../model/index.ts";
 import { type Failure, toFailure } from "./failure.ts";
-import { tellFailures } from "./report-failures.ts";
+import { tellFailures } from "./status-writer.ts";
 
 function condition(type: Condition["type"], status: Condition["status"]): Condition {
   return {

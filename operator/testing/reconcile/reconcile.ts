@@ -13,13 +13,15 @@ import type {
   ObservedStatefulSet,
   Plan,
 } from "../../src/model/index.ts";
-import type { KubePort, KubeView, MembersPort, StoreResult } from "../../src/reconcile/ports.ts";
-import {
-  type ReconcileParts,
-  type ReconcileResult,
-  reconcile,
-} from "../../src/reconcile/reconcile.ts";
-import { makeCluster } from "../model/plan/plan.ts";
+import type {
+  KubePort,
+  KubeView,
+  MembersPort,
+  ReconcileParts,
+  StoreResult,
+} from "../../src/reconcile/ports.ts";
+import { type ReconcileResult, reconcile } from "../../src/reconcile/reconcile.ts";
+import { makeCluster } from "../model/plan.ts";
 
 export type Reconciled = Extract<ReconcileResult, { readonly type: "reconciled" }>;
 

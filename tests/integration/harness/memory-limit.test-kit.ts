@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { container, inputsWith } from "../../../operator/testing/model/desired/desired.ts";
+import { container, inputsWith } from "../../../operator/testing/model/desired.ts";
 import type { TestNode } from "./node.test-kit.ts";
 
 export const MIB = 1_048_576;

@@ -5,10 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
-import {
-  SCHEMA_VERSION,
-  SCHEMA_VERSION_ANNOTATION,
-} from "../../../operator/src/model/api/schema-version.ts";
+import { SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "../../../operator/src/model/api/crd.ts";
 import {
   ScriptedApiServer,
   type WireObject,

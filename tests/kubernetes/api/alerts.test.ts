@@ -14,7 +14,7 @@ import {
   operatorAlerts,
   operatorRuleGroups,
 } from "../../../operator/src/model/index.ts";
-import { inputsWith } from "../../../operator/testing/model/desired/desired.ts";
+import { inputsWith } from "../../../operator/testing/model/desired.ts";
 import { findEngine } from "../harness/kind.test-kit.ts";
 import { mustRun, type Ran, run } from "../harness/kube.test-kit.ts";
 import {

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
 import { otherOperatorEvent } from "../../../operator/src/reconcile/operator-class.ts";
-import { makeSpec } from "../../../operator/testing/model/plan/plan.ts";
-import type { World } from "../../../operator/testing/model/plan/world.ts";
+import { makeSpec } from "../../../operator/testing/model/plan.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { loseVolume, mutate } from "./scenarios.test-kit.ts";
 

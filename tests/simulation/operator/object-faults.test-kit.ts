@@ -1,7 +1,7 @@
 /** What people, quotas and policy engines do to the Kubernetes objects of a cluster. */
 import type { KubeObject } from "../../../operator/src/model/index.ts";
-import type { World } from "../../../operator/testing/model/plan/world.ts";
-import type { Random } from "../../../operator/testing/model/plan/world-random.ts";
+import type { Random } from "../../../operator/testing/world/random.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
 import { mutate } from "./scenarios.test-kit.ts";
 
 type Fault = (world: World, random: Random) => void;

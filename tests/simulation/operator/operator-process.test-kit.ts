@@ -16,9 +16,9 @@ import {
   reconcile,
   type StoreAccess,
 } from "../../../operator/src/reconcile/index.ts";
-import type { World } from "../../../operator/testing/model/plan/world.ts";
-import { SimKubeError } from "../../../operator/testing/model/plan/world-error.ts";
-import type { Random } from "../../../operator/testing/model/plan/world-random.ts";
+import { SimKubeError } from "../../../operator/testing/world/error.ts";
+import type { Random } from "../../../operator/testing/world/random.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
 
 /** Where in a write the process is killed. `middle`: a member is added and has not joined. */
 export type Moment = "before" | "middle" | "after";

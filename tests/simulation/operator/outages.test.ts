@@ -5,16 +5,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Condition, conditionOf } from "../../../operator/src/model/index.ts";
-import { makeSpec } from "../../../operator/testing/model/plan/plan.ts";
-import type { World } from "../../../operator/testing/model/plan/world.ts";
-import { accidents, strike } from "../../../operator/testing/model/plan/world-faults.ts";
+import { makeSpec } from "../../../operator/testing/model/plan.ts";
+import { accidents, strike } from "../../../operator/testing/world/faults.ts";
 import {
   breakPods,
   failedWrites,
   loseService,
   mutateService,
   outages,
-} from "../../../operator/testing/model/plan/world-outages.ts";
+} from "../../../operator/testing/world/outages.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";

@@ -6,13 +6,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
-import { makeSpec } from "../../../operator/testing/model/plan/plan.ts";
-import {
-  accidents,
-  repairMachines,
-  strike,
-} from "../../../operator/testing/model/plan/world-faults.ts";
-import { createRandom, type Random } from "../../../operator/testing/model/plan/world-random.ts";
+import { makeSpec } from "../../../operator/testing/model/plan.ts";
+import { accidents, repairMachines, strike } from "../../../operator/testing/world/faults.ts";
+import { createRandom, type Random } from "../../../operator/testing/world/random.ts";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
 import { disturb, repairObjects } from "./object-faults.test-kit.ts";
 import type { Kill } from "./operator-process.test-kit.ts";

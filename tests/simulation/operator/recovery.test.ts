@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
 import { restoreReasons } from "../../../operator/src/model/plan/recovery/requests.ts";
-import type { World } from "../../../operator/testing/model/plan/world.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
 import { draw, seed } from "../../budget.test-kit.ts";
 import { endState, type RunOptions, Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { at } from "../../../operator/src/kube/client/decode-json.ts";
 import { conditionOf, type KVClusterSpec, plan } from "../../../operator/src/model/index.ts";
 import type { Planner } from "../../../operator/src/reconcile/index.ts";
-import { makeSpec } from "../../../operator/testing/model/plan/plan.ts";
-import { STATEFUL_SET, type World } from "../../../operator/testing/model/plan/world.ts";
+import { makeSpec } from "../../../operator/testing/model/plan.ts";
+import { STATEFUL_SET, type World } from "../../../operator/testing/world/world.ts";
 import { type RunOptions, Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import type { KVCluster } from "../../../operator/src/model/index.ts";
 import type { Planner, ReconcileResult } from "../../../operator/src/reconcile/index.ts";
-import { World } from "../../../operator/testing/model/plan/world.ts";
-import { createRandom } from "../../../operator/testing/model/plan/world-random.ts";
+import { createRandom } from "../../../operator/testing/world/random.ts";
+import { World } from "../../../operator/testing/world/world.ts";
 import { type Kill, OperatorProcess, type ProcessOptions } from "./operator-process.test-kit.ts";
 
 /** One thing that happens; the cluster settles after it. */

@@ -1,6 +1,6 @@
 /** What happens to clusters in these tests. */
 import type { KubeObject } from "../../../operator/src/model/index.ts";
-import { setStorageClass } from "../../../operator/testing/model/plan/world-faults.ts";
+import { setStorageClass } from "../../../operator/testing/world/faults.ts";
 import type { Step } from "./scenario.test-kit.ts";
 
 const retainAll = { whenDeleted: "Retain", whenScaled: "Retain" } as const;

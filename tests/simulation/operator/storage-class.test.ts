@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
-import { setStorageClass } from "../../../operator/testing/model/plan/world-faults.ts";
+import { setStorageClass } from "../../../operator/testing/world/faults.ts";
 import { Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 

@@ -1,8 +1,8 @@
 /** Two operators that see the same cluster: one manages it, and the spec can hand it over. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { World } from "../../../operator/testing/model/plan/world.ts";
-import { createRandom } from "../../../operator/testing/model/plan/world-random.ts";
+import { createRandom } from "../../../operator/testing/world/random.ts";
+import { World } from "../../../operator/testing/world/world.ts";
 import { draw } from "../../budget.test-kit.ts";
 import { OperatorProcess } from "./operator-process.test-kit.ts";
 

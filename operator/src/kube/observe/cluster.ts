@@ -27,10 +27,10 @@ import { type Resource, resources } from "../client/resources.ts";
 import { readCertificates } from "../secrets/certificate-secrets.ts";
 import { observeSecret } from "../secrets/generated-secrets.ts";
 import type { TokenIssuer } from "../secrets/token-issuer.ts";
+import { readCertManager } from "./cert-manager.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
-import { readRejections } from "./rejections.ts";
-import { readCertManager } from "./requested-certificate.ts";
+import { readRejections } from "./rejected-pods.ts";
 import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 import { observeStatefulSet } from "./stateful-set.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { live } from "../../../testing/kube/kube-fixtures.ts";
-import { CLUSTER_UID, clusterWith } from "../../../testing/model/desired/desired.ts";
+import { CLUSTER_UID, clusterWith } from "../../../testing/model/desired.ts";
 import type { RestoreOutcome } from "../../model/index.ts";
 import { resources } from "../client/resources.ts";
 import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";

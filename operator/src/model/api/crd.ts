@@ -1,9 +1,55 @@
-/** The CustomResourceDefinitions of KVCluster and KVRestore, built from their schemas. */
+/**
+ * The CustomResourceDefinitions of KVCluster and KVRestore, and the check that the installed ones
+ * are recent enough. Each release that changes a schema raises SCHEMA_VERSION. A newer CRD is fine,
+ * because fields are only added within an API version.
+ */
 import { API_GROUP, API_VERSION } from "../names.ts";
 import { type JsonObject, objectIn } from "./json.ts";
 import { restoreStructure } from "./restore-schema.ts";
 import { rootStructure } from "./schema.ts";
-import { SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "./schema-version.ts";
+
+/**
+ * Annotation of the CRD. Development builds had `kvcluster.io/schema-version`, whose higher numbers
+ * must not pass for later releases.
+ */
+export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
+
+export const SCHEMA_VERSION = 1;
+
+/** `code` is stable; `message` says what to do. */
+export interface SchemaFault {
+  readonly code: "CRD_OLD" | "CRD_UNVERSIONED";
+  readonly message: string;
+}
+
+const REMEDY =
+  "apply the CRDs that belong to this operator (crds/, or the " +
+  "chart with crds.create=true), then the operator starts; clusters keep serving meanwhile";
+
+/** Judges the annotations of the live CRD; null when this operator may work with it. */
+export function judgeSchemaVersion(
+  name: string,
+  annotations: Readonly<Record<string, string>> | undefined,
+  needed: number = SCHEMA_VERSION,
+): SchemaFault | null {
+  const live = annotations?.[SCHEMA_VERSION_ANNOTATION];
+  if (live === undefined || !/^[1-9]\d{0,8}$/.test(live)) {
+    const what = live === undefined ? "no annotation" : `"${live}" in the annotation`;
+    return {
+      code: "CRD_UNVERSIONED",
+      message:
+        `The CRD ${name} has ${what} ${SCHEMA_VERSION_ANNOTATION}, and this ` +
+        `operator needs ${needed} or more: ${REMEDY}.`,
+    };
+  }
+  if (Number(live) >= needed) return null;
+  return {
+    code: "CRD_OLD",
+    message:
+      `The CRD ${name} has schema version ${live}, and this operator needs ` +
+      `${needed} or more: ${REMEDY}.`,
+  };
+}
 
 /** Names of the kind. */
 export const resourceNames = {

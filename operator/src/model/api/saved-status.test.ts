@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterWith } from "../../../testing/model/desired/desired.ts";
-import { observeSavedStatus, patchedMetadata } from "../desired/kept-metadata.ts";
+import { clusterWith } from "../../../testing/model/desired.ts";
+import { observeSavedStatus, patchedMetadata } from "../desired/metadata.ts";
 import { SAVED_STATUS_ANNOTATION } from "../names.ts";
 import { readSavedStatus, saveStatus } from "./saved-status.ts";
 

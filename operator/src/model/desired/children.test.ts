@@ -1,12 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fullSpec } from "../../../../tests/kubernetes/api/specs.test-kit.ts";
-import {
-  childOf,
-  clusterWith,
-  copyOf,
-  inputsWith,
-} from "../../../testing/model/desired/desired.ts";
+import { childOf, clusterWith, copyOf, inputsWith } from "../../../testing/model/desired.ts";
 import { childLabels, childNames, INTENT_ANNOTATION } from "../names.ts";
 import { childKey, desiredChildren } from "./children.ts";
 import { differsFrom } from "./difference.ts";

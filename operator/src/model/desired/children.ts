@@ -1,20 +1,20 @@
 /** All children of a KVCluster, in the order in which they are made: what pods need comes first. */
+
+import type { KubeObject } from "../kube-object.ts";
 import { childNames } from "../names.ts";
-import type { KubeObject } from "../observed.ts";
-import { certificates } from "./certificate.ts";
-import { buildClientService } from "./client-service.ts";
+import { certificates } from "./cert-manager.ts";
 import { buildAccessConfigMap } from "./config/access-config-map.ts";
 import { caConfigMaps } from "./config/ca-config-map.ts";
-import { buildConfigMap } from "./config/config-map.ts";
-import { buildHeadlessService } from "./headless-service.ts";
+import { nodeConfigText } from "./config/node-config.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
+import { childMetadata } from "./metadata.ts";
 import { buildDashboard } from "./monitoring/dashboard.ts";
 import { buildPrometheusRule } from "./monitoring/prometheus-rule.ts";
 import { buildServiceMonitor } from "./monitoring/service-monitor.ts";
 import { buildNetworkPolicy } from "./network-policy.ts";
 import { buildPodDisruptionBudget } from "./pod-disruption-budget.ts";
-import { buildServiceAccount } from "./service-account.ts";
+import { buildClientService, buildHeadlessService } from "./services.ts";
 import { buildStatefulSet } from "./stateful-set.ts";
 
 /** Everything but Secrets and claims, each with the hash of its intent. */
@@ -62,4 +62,26 @@ export function isNeededByPods(cluster: string, child: KubeObject): boolean {
 /** The key of an object in `Observed.children`. */
 export function childKey({ kind, metadata }: KubeObject): string {
   return `${kind}/${metadata.name}`;
+}
+
+/** The ServiceAccount of the nodes. It has no permissions, and no pod mounts its token. */
+export function buildServiceAccount({ cluster }: DesiredInputs): KubeObject {
+  return {
+    apiVersion: "v1",
+    kind: "ServiceAccount",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).serviceAccount, {
+      annotations: cluster.spec.serviceAccount.annotations,
+    }),
+    automountServiceAccountToken: false,
+  };
+}
+
+/** ConfigMap NAME-config. The pod template has its hash, so a change restarts the pods. */
+export function buildConfigMap({ cluster, issuer }: DesiredInputs): KubeObject {
+  return {
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).configMap),
+    data: { "node.yaml": nodeConfigText(cluster, issuer) },
+  };
 }

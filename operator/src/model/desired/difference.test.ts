@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { KubeObject } from "../observed.ts";
+import type { KubeObject } from "../kube-object.ts";
 import { differsFrom } from "./difference.ts";
 import { withIntent } from "./intent.ts";
 import { additionsTo } from "./pod/additions.ts";

@@ -3,8 +3,9 @@
  * API server, fields and list items of others. No difference means that an apply would change
  * nothing of ours, and then none is sent.
  */
+
+import type { KubeObject } from "../kube-object.ts";
 import { INTENT_ANNOTATION } from "../names.ts";
-import type { KubeObject } from "../observed.ts";
 import { compareQuantities } from "../quantity.ts";
 import { isJsonObject, type JsonObject, valueAt } from "./json.ts";
 import { itemKey, mergeKeys } from "./merge-keys.ts";

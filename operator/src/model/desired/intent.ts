@@ -2,8 +2,9 @@
  * The intent of a child: every field that we want, with a hash of them all as an annotation. The
  * hash tells what a comparison of fields cannot: that a field was taken out of the intent.
  */
+
+import type { KubeObject } from "../kube-object.ts";
 import { INTENT_ANNOTATION } from "../names.ts";
-import type { KubeObject } from "../observed.ts";
 import { isJsonObject } from "./json.ts";
 import { stableHash } from "./stable-hash.ts";
 

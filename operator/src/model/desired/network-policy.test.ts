@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { childOf, type Fields, inputsWith } from "../../../testing/model/desired/desired.ts";
+import { childOf, type Fields, inputsWith } from "../../../testing/model/desired.ts";
 import { valueAt } from "./json.ts";
 
 const own = {

@@ -4,11 +4,12 @@
  * probes are always let through.
  */
 import type { KVCluster } from "../api/types.ts";
+import type { KubeObject } from "../kube-object.ts";
 import { childNames, ports, selectorLabels } from "../names.ts";
-import type { KubeObject, OperatorDefaults } from "../observed.ts";
-import { childMetadata } from "./child-metadata.ts";
+import type { OperatorDefaults } from "../observed.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
+import { childMetadata } from "./metadata.ts";
 
 function tcp(port: number): JsonObject {
   return { protocol: "TCP", port };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { childOf, inputsWith } from "../../../testing/model/desired/desired.ts";
+import { childOf, inputsWith } from "../../../testing/model/desired.ts";
 import { evictionsMax } from "./pod-disruption-budget.ts";
 
 test("as many nodes may be evicted as leave a majority of the voters", () => {

@@ -6,10 +6,11 @@
  * maxUnavailable is taken from all pods that the StatefulSet wants, so a learner that is not ready
  * uses up the budget instead of adding to it.
  */
+
+import type { KubeObject } from "../kube-object.ts";
 import { childNames, selectorLabels } from "../names.ts";
-import type { KubeObject } from "../observed.ts";
-import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
+import { childMetadata } from "./metadata.ts";
 
 /**
  * Nodes that may be away by the hand of an eviction.

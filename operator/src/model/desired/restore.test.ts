@@ -6,7 +6,7 @@ import {
   container,
   type Fields,
   inputsWith,
-} from "../../../testing/model/desired/desired.ts";
+} from "../../../testing/model/desired.ts";
 import type { RestoreSpec } from "../api/types.ts";
 import { selectorLabels } from "../names.ts";
 import { valueAt } from "./json.ts";

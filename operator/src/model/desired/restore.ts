@@ -4,6 +4,7 @@
  * pods of a StatefulSet mount the same claims, and most volumes attach to one machine at a time.
  */
 import type { KVCluster, KVRestore, RestoreSpec } from "../api/types.ts";
+import type { KubeObject, OwnerReference } from "../kube-object.ts";
 import {
   API_GROUP,
   API_VERSION,
@@ -18,12 +19,10 @@ import {
   restorePodName,
   SUBJECT_ANNOTATION,
 } from "../names.ts";
-import type { KubeObject, OwnerReference } from "../observed.ts";
-import { childMetadata, controllerRef } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
 import { isJsonObject, type JsonObject } from "./json.ts";
-import { claimMetadata } from "./kept-metadata.ts";
+import { childMetadata, claimMetadata, controllerRef } from "./metadata.ts";
 import { baseContainer } from "./pod/node-container.ts";
 import { basePodSpec, podSecurityContext } from "./pod/pod-template.ts";
 import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./pod/volumes.ts";

@@ -8,7 +8,7 @@ import {
   container,
   inputsWith,
   templateField,
-} from "../../../testing/model/desired/desired.ts";
+} from "../../../testing/model/desired.ts";
 import { CONFIG_ANNOTATION, ownVolumes } from "../names.ts";
 import { SHUTDOWN_GRACE_MS } from "./config/node-config.ts";
 import { valueAt } from "./json.ts";

@@ -3,12 +3,11 @@
  * goes (Retain) is the planner's to decide, because only that knows the members of the store.
  */
 import type { KVCluster } from "../api/types.ts";
+import type { KubeObject } from "../kube-object.ts";
 import { CLASS_ANNOTATION, childLabels, childNames, selectorLabels } from "../names.ts";
-import type { KubeObject } from "../observed.ts";
-import { childMetadata } from "./child-metadata.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
-import { claimMetadata } from "./kept-metadata.ts";
+import { childMetadata, claimMetadata } from "./metadata.ts";
 import { buildPodTemplate } from "./pod/pod-template.ts";
 import { dataVolumeName } from "./pod/volumes.ts";
 

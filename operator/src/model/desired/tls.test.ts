@@ -7,8 +7,8 @@ import {
   inputsWith,
   settled,
   templateField,
-} from "../../../testing/model/desired/desired.ts";
-import { observe } from "../../../testing/model/plan/scene.ts";
+} from "../../../testing/model/desired.ts";
+import { observe } from "../../../testing/model/scene.ts";
 import type { Observed } from "../observed.ts";
 import {
   certificateFaults,

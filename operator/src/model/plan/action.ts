@@ -1,6 +1,7 @@
 /** What a pass may do. Each action may be repeated: killed in the middle, the next pass goes on. */
 import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
-import type { KubeObject, RecoveredIds } from "../observed.ts";
+import type { KubeObject } from "../kube-object.ts";
+import type { RecoveredIds } from "../observed.ts";
 
 /** Server-side apply of a complete intent. Skipped by the planner when the live object has it. */
 export interface ApplyAction {

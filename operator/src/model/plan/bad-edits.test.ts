@@ -1,7 +1,7 @@
 /** Edits that no pod can start with: the store serves on, and the next edit corrects them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, type Life, run, told } from "../../../testing/model/plan/life.ts";
+import { begin, condition, type Life, run, told } from "../../../testing/world/lifecycle.ts";
 
 const HALF_AN_HOUR_PASSES = 360;
 

@@ -5,10 +5,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
-import { begin, condition, createWorld, type Life } from "../../../testing/model/plan/life.ts";
-import { planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
-import { SimOperator } from "../../../testing/model/plan/world-operator.ts";
-import { badImages, breakPods, defects } from "../../../testing/model/plan/world-outages.ts";
+import { planStatefulSetOnly } from "../../../testing/model/plan.ts";
+import { begin, condition, createWorld, type Life } from "../../../testing/world/lifecycle.ts";
+import { SimOperator } from "../../../testing/world/operator.ts";
+import { badImages, breakPods, defects } from "../../../testing/world/outages.ts";
 import { createPlanner } from "./plan.ts";
 
 const planner = createPlanner(planStatefulSetOnly);

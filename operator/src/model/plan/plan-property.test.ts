@@ -7,21 +7,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
-import { createWorld } from "../../../testing/model/plan/life.ts";
-import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan/plan.ts";
-import type { World } from "../../../testing/model/plan/world.ts";
-import {
-  faultsWithMoves,
-  heal,
-  setStorageClass,
-  strike,
-} from "../../../testing/model/plan/world-faults.ts";
-import {
-  type PassOptions,
-  type Planner,
-  SimOperator,
-} from "../../../testing/model/plan/world-operator.ts";
-import { Violation } from "../../../testing/model/plan/world-rules.ts";
+import { defaults, makeSpec, planStatefulSetOnly } from "../../../testing/model/plan.ts";
+import { faultsWithMoves, heal, setStorageClass, strike } from "../../../testing/world/faults.ts";
+import { createWorld } from "../../../testing/world/lifecycle.ts";
+import { type PassOptions, type Planner, SimOperator } from "../../../testing/world/operator.ts";
+import { Violation } from "../../../testing/world/rules.ts";
+import type { World } from "../../../testing/world/world.ts";
 import { createPlanner } from "./plan.ts";
 import { conditionOf } from "./status/condition.ts";
 

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaults } from "../../../testing/model/plan/plan.ts";
-import { CLUSTER_ID, observe, type Scene } from "../../../testing/model/plan/scene.ts";
+import { defaults } from "../../../testing/model/plan.ts";
+import { CLUSTER_ID, observe, type Scene } from "../../../testing/model/scene.ts";
 import { childKey } from "../desired/children.ts";
-import type { KubeObject, Observed, ObservedSecret } from "../observed.ts";
+import type { KubeObject } from "../kube-object.ts";
+import type { Observed, ObservedSecret } from "../observed.ts";
 import type { Action } from "./action.ts";
 import { plan } from "./plan.ts";
 

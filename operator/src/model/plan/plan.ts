@@ -5,11 +5,7 @@
  */
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
-import {
-  type ChildrenPlanner,
-  planOwnChildren,
-  touchesStatefulSet,
-} from "./children/children-planner.ts";
+import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children/children.ts";
 import { type Facts, factsOf, isOutdated } from "./facts/facts.ts";
 import { withInheritedStatus } from "./facts/recreation.ts";
 import { requeueMs } from "./limits.ts";

@@ -1,11 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  childOf,
-  inputsWith,
-  settled,
-  templateField,
-} from "../../../../testing/model/desired/desired.ts";
+import { childOf, inputsWith, settled, templateField } from "../../../../testing/model/desired.ts";
 import type { IssuerView } from "../../observed.ts";
 import { valueAt } from "../json.ts";
 import { issuerFaults, knownIssuer } from "./access-config-map.ts";

@@ -3,11 +3,13 @@
  * it again without a restart.
  * It also remembers the API server's issuer, for the time when it cannot be looked up.
  */
+
+import type { KubeObject } from "../../kube-object.ts";
 import { childNames, ISSUER_ANNOTATION } from "../../names.ts";
-import type { IssuerView, KubeObject, Observed } from "../../observed.ts";
-import { childMetadata } from "../child-metadata.ts";
+import type { IssuerView, Observed } from "../../observed.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { isJsonObject } from "../json.ts";
+import { childMetadata } from "../metadata.ts";
 import { policyFile } from "./policies.ts";
 
 export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {

@@ -3,11 +3,13 @@
  * when TLS is switched off, because applications that mount it couldn't start without it. For the
  * same reason it is retained with the data when the KVCluster is deleted.
  */
+
+import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
-import type { KubeObject, Observed } from "../../observed.ts";
-import { retainedMetadata } from "../child-metadata.ts";
+import type { Observed } from "../../observed.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { valueAt } from "../json.ts";
+import { retainedMetadata } from "../metadata.ts";
 import { certificateSecretName, hasTls } from "../tls.ts";
 
 const KEY = "ca.crt";

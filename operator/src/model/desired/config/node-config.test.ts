@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Config, loadConfig } from "../../../../../node/src/config/index.ts";
 import { fullSpec } from "../../../../../tests/kubernetes/api/specs.test-kit.ts";
-import { childOf, container, inputsWith } from "../../../../testing/model/desired/desired.ts";
+import { childOf, container, inputsWith } from "../../../../testing/model/desired.ts";
 import type { IssuerView } from "../../observed.ts";
 import { valueAt } from "../json.ts";
 

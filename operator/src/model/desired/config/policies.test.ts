@@ -6,10 +6,10 @@ import {
   parsePolicies,
 } from "../../../../../node/src/auth/policies/policies.ts";
 import { fullSpec } from "../../../../../tests/kubernetes/api/specs.test-kit.ts";
-import { apiIssuer, childOf, inputsWith } from "../../../../testing/model/desired/desired.ts";
+import { apiIssuer, childOf, inputsWith } from "../../../../testing/model/desired.ts";
 import type { IssuerView } from "../../observed.ts";
 import { valueAt } from "../json.ts";
-import { policyFaults } from "./policy-error.ts";
+import { policyFaults } from "./policies.ts";
 
 const [iss] = apiIssuer.issuers;
 

@@ -1,11 +1,218 @@
-/** ConfigMap NAME-dashboard: a dashboard of Grafana for one KVCluster, found by its sidecar. */
+/**
+ * ConfigMap NAME-dashboard: a Grafana dashboard for one KVCluster, which Grafana's sidecar loads.
+ */
 import type { JsonObject } from "../../api/json.ts";
 import type { KVCluster } from "../../api/types.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
-import type { KubeObject } from "../../observed.ts";
-import { childMetadata } from "../child-metadata.ts";
-import { dashboardRows, type Panel, type Row } from "./panels.ts";
-import { seriesOf, titleOf } from "./series.ts";
+import { childMetadata } from "../metadata.ts";
+import { type Series, seriesOf, titleOf } from "./series.ts";
+
+export interface Query {
+  readonly expression: string;
+  /** Legend; `{{pod}}` is filled in by Grafana. */
+  readonly legend: string;
+}
+
+export interface Panel {
+  readonly title: string;
+  /** `stat`: a metric; `timeseries`: lines. */
+  readonly type: "stat" | "timeseries";
+  /** A unit of Grafana. */
+  readonly unit: "short" | "s" | "bytes" | "percentunit" | "reqps";
+  readonly meaning: string;
+  readonly queries: readonly Query[];
+}
+
+export interface Row {
+  readonly title: string;
+  readonly panels: readonly Panel[];
+}
+
+function panel(type: Panel["type"], unit: Panel["unit"]) {
+  return (title: string, meaning: string, queries: readonly Query[]): Panel => ({
+    title,
+    type,
+    unit,
+    meaning,
+    queries,
+  });
+}
+
+const metric = panel("stat", "short");
+const count = panel("timeseries", "short");
+const seconds = panel("timeseries", "s");
+const bytes = panel("timeseries", "bytes");
+const share = panel("timeseries", "percentunit");
+const perSecond = panel("timeseries", "reqps");
+
+const WINDOW = "$__rate_interval";
+
+function rate(series: string): string {
+  return `rate(${series}[${WINDOW}])`;
+}
+
+function quantile(q: number, by: string, buckets: string): string {
+  return `histogram_quantile(${q}, sum by (${by}, le) (${rate(buckets)}))`;
+}
+
+function perPod(expression: string): Query {
+  return { expression, legend: "{{pod}}" };
+}
+
+function perPeer(expression: string): Query {
+  return { expression, legend: "{{peer}}" };
+}
+
+function health(of: Series): Row {
+  return {
+    title: "Health",
+    panels: [
+      metric("Ready nodes", "Nodes that serve linearizable reads.", [
+        { expression: `sum(${of("kvcluster_ready")})`, legend: "ready" },
+      ]),
+      metric("Voters", "Voters in the configuration in force; a majority of them must be up.", [
+        { expression: `max(${of("kvcluster_members", 'role="voter"')})`, legend: "voters" },
+      ]),
+      metric("Leader", "The node that leads, by name.", [
+        perPod(`${of("kvcluster_is_leader")} == 1`),
+      ]),
+      metric("Keys", "Keys that exist.", [
+        { expression: `max(${of("kvcluster_keys")})`, legend: "keys" },
+      ]),
+    ],
+  };
+}
+
+function requests(of: Series): Row {
+  return {
+    title: "Requests",
+    panels: [
+      perSecond("Requests by result", "Finished HTTP requests by the code of their response.", [
+        {
+          expression: `sum by (code) (${rate(of("kvcluster_http_requests_total"))})`,
+          legend: "{{code}}",
+        },
+      ]),
+      seconds("Duration of requests, p99", "One in a hundred takes longer, by method.", [
+        {
+          expression: quantile(
+            0.99,
+            "method",
+            // A watch lasts until its client leaves.
+            of("kvcluster_http_request_duration_seconds_bucket", 'route!="/v1/watch"'),
+          ),
+          legend: "{{method}}",
+        },
+      ]),
+      count("Proposals", "Writes that the leader appended and those that failed, a second.", [
+        {
+          expression: `sum(${rate(of("kvcluster_proposals_accepted_total"))})`,
+          legend: "accepted",
+        },
+        { expression: `sum(${rate(of("kvcluster_proposals_failed_total"))})`, legend: "failed" },
+      ]),
+      perSecond("Rejected by access control", "Requests without a right, by reason.", [
+        {
+          expression: `sum by (reason) (${rate(of("kvcluster_auth_failures_total"))})`,
+          legend: "{{reason}}",
+        },
+      ]),
+    ],
+  };
+}
+
+function leases(of: Series): Row {
+  return {
+    title: "Leases",
+    panels: [
+      count("Leases", "Leases that exist; locks and elections have one, too.", [
+        { expression: `max(${of("kvcluster_leases")})`, legend: "leases" },
+      ]),
+      count(
+        "Leases that end",
+        "Leases that nobody renewed, and those that were revoked, a second.",
+        [
+          {
+            expression: `max by (reason) (${rate(of("kvcluster_leases_ended_total"))})`,
+            legend: "{{reason}}",
+          },
+        ],
+      ),
+      count("Renewals", "Renewals of leases that the leader responds, a second.", [
+        { expression: `sum(${rate(of("kvcluster_lease_renewals_total"))})`, legend: "renewals" },
+      ]),
+    ],
+  };
+}
+
+function consensus(of: Series): Row {
+  return {
+    title: "Consensus",
+    panels: [
+      count("Lag of members", "Log entries that a member lacks, as the leader knows.", [
+        perPeer(`max by (peer) (${of("kvcluster_peer_lag_entries")})`),
+      ]),
+      count("Changes of leader", "As each node has seen them, within five minutes.", [
+        perPod(`increase(${of("kvcluster_leader_changes_total")}[5m])`),
+      ]),
+      seconds("Round trip to members", "The slowest node's latest ping to a member.", [
+        perPeer(`max by (peer) (${of("kvcluster_peer_round_trip_seconds")})`),
+      ]),
+      count(
+        "Inbox",
+        "Inputs that wait for the consensus loop; at its limit requests are OVERLOADED.",
+        [perPod(of("kvcluster_inbox_items"))],
+      ),
+    ],
+  };
+}
+
+function storage(of: Series): Row {
+  return {
+    title: "Storage",
+    panels: [
+      seconds("Sync of the log, p99", "Every write waits for a majority of these.", [
+        perPod(quantile(0.99, "pod", of("kvcluster_log_sync_duration_seconds_bucket"))),
+      ]),
+      seconds("Apply, p99", "Applying a batch of committed entries.", [
+        perPod(quantile(0.99, "pod", of("kvcluster_apply_duration_seconds_bucket"))),
+      ]),
+      share("Free on the volume", "Share of the volume that is free.", [
+        perPod(`${of("kvcluster_disk_free_bytes")} / ${of("kvcluster_disk_size_bytes")}`),
+      ]),
+      bytes("Size of state and log", "On disk, for each node.", [
+        { expression: of("kvcluster_db_size_bytes"), legend: "state {{pod}}" },
+        { expression: of("kvcluster_log_size_bytes"), legend: "log {{pod}}" },
+      ]),
+    ],
+  };
+}
+
+function processes(of: Series): Row {
+  return {
+    title: "Processes",
+    panels: [
+      bytes("Memory", "Resident memory.", [perPod(of("process_resident_memory_bytes"))]),
+      count("CPU", "Cores in use.", [perPod(rate(of("process_cpu_seconds_total")))]),
+      seconds("Event-loop lag, p99", "The loop must turn many times in an election timeout.", [
+        perPod(of("nodejs_eventloop_lag_p99_seconds")),
+      ]),
+      count(
+        "Snapshots",
+        "Whole states sent to members that lagged too far, and installed by them.",
+        [
+          { expression: of("kvcluster_snapshots_sent_total"), legend: "sent {{pod}}" },
+          { expression: of("kvcluster_snapshots_installed_total"), legend: "installed {{pod}}" },
+        ],
+      ),
+    ],
+  };
+}
+
+export function dashboardRows(of: Series): readonly Row[] {
+  return [health(of), requests(of), leases(of), consensus(of), storage(of), processes(of)];
+}
 
 /** The label that Grafana's sidecar looks for by default. */
 const sidecarLabel = { grafana_dashboard: "1" };

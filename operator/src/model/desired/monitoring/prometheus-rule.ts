@@ -1,15 +1,18 @@
 /** PrometheusRule NAME: the alerts of one KVCluster. */
 import type { Json } from "../../api/json.ts";
 import type { KVCluster } from "../../api/types.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
-import type { KubeObject } from "../../observed.ts";
-import { childMetadata } from "../child-metadata.ts";
 import type { DesiredInputs } from "../inputs.ts";
+import { childMetadata } from "../metadata.ts";
 import { type Alert, ruleGroups } from "./alert.ts";
-import { auditAlerts } from "./audit-alerts.ts";
-import { ABSENCE_ALERT, consensusAlerts } from "./consensus-alerts.ts";
-import { keyAlerts } from "./key-alerts.ts";
-import { storageAlerts } from "./storage-alerts.ts";
+import {
+  ABSENCE_ALERT,
+  auditAlerts,
+  consensusAlerts,
+  keyAlerts,
+  storageAlerts,
+} from "./cluster-alerts.ts";
 
 /** The alerts of a KVCluster, by group. */
 export function clusterAlerts(cluster: KVCluster): Readonly<Record<string, readonly Alert[]>> {

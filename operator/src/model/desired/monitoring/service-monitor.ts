@@ -1,8 +1,8 @@
 /** ServiceMonitor NAME: Prometheus scrapes every node, ready or not, by the headless Service. */
 import type { KVCluster } from "../../api/types.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { CLUSTER_LABEL, childNames, SERVICE_LABEL } from "../../names.ts";
-import type { KubeObject } from "../../observed.ts";
-import { childMetadata } from "../child-metadata.ts";
+import { childMetadata } from "../metadata.ts";
 import { CLUSTER_SERIES_LABEL } from "./series.ts";
 
 export function buildServiceMonitor(cluster: KVCluster): KubeObject {

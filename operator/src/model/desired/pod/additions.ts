@@ -4,7 +4,7 @@
  * one more label in a selector selects nothing, and one more port of the same name makes the next
  * apply invalid. These fields are ours alone and are overwritten first.
  */
-import type { KubeObject } from "../../observed.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { isJsonObject, type JsonObject, valueAt } from "../json.ts";
 import { itemKey, mergeKeys } from "../merge-keys.ts";
 

@@ -1,6 +1,9 @@
 /**
- * The pod template. A change of anything in it rolls every cluster, so nothing in it may come from
- * the operator's own version, and what only tidies up is not worth a change.
+ * The pod template. Any change restarts the pods of every cluster, so nothing in it may depend on
+ * the operator's version, and a cosmetic change isn't worth it.
+ *
+ * Pods prefer different Kubernetes nodes and zones. That is never required, so a single Kubernetes
+ * node works too. `spec.podTemplate` can replace these rules.
  */
 import type { KVCluster } from "../../api/types.ts";
 import {
@@ -9,6 +12,7 @@ import {
   childNames,
   RESTART_ANNOTATION,
   SCHEME_ANNOTATION,
+  selectorLabels,
 } from "../../names.ts";
 import { nodeConfig } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
@@ -16,7 +20,6 @@ import type { JsonObject } from "../json.ts";
 import { stableHash } from "../stable-hash.ts";
 import { schemeOf } from "../tls.ts";
 import { buildNodeContainer } from "./node-container.ts";
-import { placement } from "./spread.ts";
 import { volumes, withCurrentVolume } from "./volumes.ts";
 
 /** User and group of the images. */
@@ -78,5 +81,42 @@ export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
       containers: [buildNodeContainer(inputs), ...containers.map(adapt)],
       volumes: volumes(inputs),
     },
+  };
+}
+
+const HOSTNAME = "kubernetes.io/hostname";
+const ZONE = "topology.kubernetes.io/zone";
+
+function defaultAffinity(name: string): JsonObject {
+  const podAffinityTerm = {
+    topologyKey: HOSTNAME,
+    labelSelector: { matchLabels: selectorLabels(name) },
+  };
+  return {
+    podAntiAffinity: {
+      preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }],
+    },
+  };
+}
+
+function defaultConstraints(name: string): readonly JsonObject[] {
+  return [HOSTNAME, ZONE].map((topologyKey) => ({
+    maxSkew: 1,
+    topologyKey,
+    whenUnsatisfiable: "ScheduleAnyway",
+    labelSelector: { matchLabels: selectorLabels(name) },
+  }));
+}
+
+/** The fields of the pod's spec that decide where it runs. */
+export function placement({ metadata, spec }: KVCluster): JsonObject {
+  const { affinity, topologySpreadConstraints, nodeSelector, tolerations, priorityClassName } =
+    spec.podTemplate;
+  return {
+    affinity: affinity ?? defaultAffinity(metadata.name),
+    topologySpreadConstraints: topologySpreadConstraints ?? defaultConstraints(metadata.name),
+    ...(nodeSelector === undefined ? {} : { nodeSelector }),
+    ...(tolerations === undefined ? {} : { tolerations }),
+    ...(priorityClassName === undefined ? {} : { priorityClassName }),
   };
 }

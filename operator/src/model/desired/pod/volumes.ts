@@ -1,5 +1,5 @@
-/** What is mounted into a node: its volume, its configuration, its secrets. */
-import type { KVCluster } from "../../api/types.ts";
+/** The volumes and mounts of a node: its data, its configuration and its Secrets. */
+import type { KVCluster, NamedPiece } from "../../api/types.ts";
 import {
   CLAIM_TEMPLATE,
   childNames,
@@ -12,7 +12,6 @@ import { issuerFile } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { isJsonObject, type JsonObject } from "../json.ts";
 import { certificateSecretName, hasTls, memberNames } from "../tls.ts";
-import { hidesOwn } from "./mount-error.ts";
 
 /** The kubelet adds the group's read bit for fsGroup; nobody else may read a secret. */
 const SECRET_MODE = 0o400;
@@ -145,4 +144,36 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
       .filter((mount) => !hidesOwn(mount))
       .map((mount) => toCurrentVolume(cluster, mount)),
   ];
+}
+
+const ownDirectories: readonly string[] = [paths.volume, "/etc/kvcluster"];
+
+/** The absolute path without empty parts, `.` and `..`. */
+function normalize(path: string): string {
+  const parts: string[] = [];
+  for (const part of path.split("/")) {
+    if (part === "..") parts.pop();
+    else if (part !== "" && part !== ".") parts.push(part);
+  }
+  return `/${parts.join("/")}`;
+}
+
+/**
+ * Whether a mount of the user's would hide one of the operator's. It is then omitted and reported:
+ * with another volume over its data directory, one node after the other would be replaced as lost.
+ */
+export function hidesOwn({ mountPath }: NamedPiece): boolean {
+  const path = normalize(String(mountPath));
+  return ownDirectories.some((directory) => path === directory || path.startsWith(`${directory}/`));
+}
+
+/** The mounts that are left out, in words that say what to do. */
+export function mountFaults({ spec }: KVCluster): readonly string[] {
+  return (spec.podTemplate.volumeMounts ?? [])
+    .filter(hidesOwn)
+    .map(
+      ({ name, mountPath }) =>
+        `spec.podTemplate.volumeMounts: ${name} at ${mountPath} would hide files of the node and ` +
+        `is left out: mount it outside of ${ownDirectories.join(" and ")}`,
+    );
 }

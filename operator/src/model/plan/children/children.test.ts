@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { copyOf, inputsWith, settled } from "../../../../testing/model/desired/desired.ts";
+import { copyOf, inputsWith, settled } from "../../../../testing/model/desired.ts";
 import { desiredChildren } from "../../desired/children.ts";
 import type { DesiredInputs } from "../../desired/inputs.ts";
-import type { KubeObject, Observed, ObservedClaim } from "../../observed.ts";
+import type { KubeObject } from "../../kube-object.ts";
+import type { Observed, ObservedClaim } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
 import { secretFaults } from "../secrets/secrets.ts";
 import { foreignChildren, planChildren } from "./children.ts";

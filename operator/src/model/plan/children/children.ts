@@ -1,23 +1,119 @@
 /**
- * Puts the children right: what is missing or differs is applied, what is no longer wanted goes,
- * claims grow. Asks nothing of the store, so that a store that is away blocks none of it.
+ * Reconciles the Kubernetes objects of a KVCluster: applies those that are missing or differ,
+ * deletes those that are no longer wanted, and resizes claims. It sends no request to the store, so
+ * an outage of the store doesn't block it.
  */
-
-import { childKey } from "../../desired/children.ts";
+import { childKey, desiredChildren } from "../../desired/children.ts";
+import { issuerFaults, knownIssuer } from "../../desired/config/access-config-map.ts";
+import { caCertsToPublish } from "../../desired/config/ca-config-map.ts";
+import { policyFaults } from "../../desired/config/policies.ts";
 import { differencesFrom } from "../../desired/difference.ts";
 import { valueAt } from "../../desired/json.ts";
+import { describeMutation, isAccepted } from "../../desired/mutations.ts";
 import { additionsTo } from "../../desired/pod/additions.ts";
+import { mountFaults } from "../../desired/pod/volumes.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
-import type { KubeObject, Observed, ObservedClaim } from "../../observed.ts";
+import type { Observed, ObservedClaim, OperatorDefaults } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
 import type { KubeAction } from "../action.ts";
+import { findObjectProblems, whyUnroutable } from "../facts/object-health.ts";
+import { restartedAtOf } from "../facts/recreation.ts";
+import { planRecovery } from "../recovery/objects.ts";
+import { planRestore, type RestoreState } from "../recovery/restore-backup.ts";
+import type { Recovery } from "../recovery/state.ts";
 import { currentGeneration } from "../recovery/volume-generation.ts";
-import { planCertificates } from "../secrets/certificates.ts";
-import { planKeyRotation } from "../secrets/key-rotation.ts";
-import { planSecrets } from "../secrets/secrets.ts";
-import { describeMutation, isAccepted } from "./mutations.ts";
-import { planOwnership } from "./ownership.ts";
-import { immutableDifference, withIdentityOf } from "./stateful-set-identity.ts";
+import { certManagerFaults, planCertificates } from "../secrets/certificates.ts";
+import { keyRotationFaults, planKeyRotation } from "../secrets/key-rotation.ts";
+import { planSecrets, secretFaults } from "../secrets/secrets.ts";
+import type { Problem } from "../status/condition.ts";
+import { nameConflicts } from "./name-conflicts.ts";
+import { configMapFaults } from "./named-config-maps.ts";
+import { mutatedClaims, planOwnership, planSavedStatus } from "./ownership.ts";
+import { rememberedNodes } from "./replicas.ts";
+import { immutableDifference, keepIdentity, withIdentityOf } from "./stateful-set-identity.ts";
+import { sizeFaults, withVolumeSize } from "./volume-size.ts";
+
+/** What the planner decides about the children. */
+export interface ChildrenWants {
+  /** Of the StatefulSet. */
+  readonly replicas: number;
+  readonly image: string;
+  /** Voters of the store as last known. */
+  readonly voters: number;
+  readonly restore: RestoreState | null;
+  readonly recovery: Recovery | null;
+}
+
+export interface ChildrenPlan {
+  readonly actions: readonly KubeAction[];
+  /** Actions that only save the status. No condition waits for them. */
+  readonly bookkeeping?: readonly KubeAction[];
+  /** What the operator cannot put right, in words that say what to do. */
+  readonly faults: readonly string[];
+  /** Objects that a mutating webhook changed as they were applied, with what it changed. */
+  readonly mutated: readonly string[];
+  /** Why the Service for clients can't reach the pods. Null or omitted: it can. */
+  readonly whyUnroutable?: string | null;
+  /** Objects that don't work, as Kubernetes reports them. */
+  readonly problems?: readonly Problem[];
+}
+
+export type ChildrenPlanner = (
+  observed: Observed,
+  defaults: OperatorDefaults,
+  wants: ChildrenWants,
+) => ChildrenPlan;
+
+export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
+  const { capabilities } = observed;
+  const cluster = withVolumeSize(observed);
+  const conflicts = nameConflicts(observed);
+  // No new node starts on what others have made. A store that lost its StatefulSet, or whose
+  // StatefulSet is made again, gets it all the same: without one, no pod comes back.
+  const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
+  const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
+  const caCerts = caCertsToPublish(observed);
+  const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
+  const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
+  // The nodes start when the first one has the backup's data.
+  const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
+  const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
+  const desired = desiredChildren(inputs)
+    .filter(isWanted)
+    .map((object) => keepIdentity(observed, object));
+  const foreign = foreignChildren(observed, desired).map(
+    (child) => `${child} belongs to another controller: rename one of the two`,
+  );
+  return {
+    actions: [
+      ...planChildren(observed, desired),
+      ...planRestore(observed, { inputs, state: wants.restore }),
+      ...planRecovery(observed, inputs, wants.recovery),
+    ],
+    bookkeeping: planSavedStatus(observed),
+    faults: [
+      ...conflicts,
+      ...secretFaults(observed),
+      ...certManagerFaults(observed),
+      ...keyRotationFaults(observed),
+      ...configMapFaults(observed),
+      ...issuerFaults(observed),
+      ...policyFaults(cluster),
+      ...mountFaults(cluster),
+      ...sizeFaults(observed),
+      ...foreign,
+    ],
+    mutated: [...mutatedChildren(observed, desired), ...mutatedClaims(observed)],
+    whyUnroutable: whyUnroutable(observed),
+    problems: findObjectProblems(observed),
+  };
+};
+
+/** Whether the template of the pods may be another one after these actions. */
+export function touchesStatefulSet(actions: readonly KubeAction[]): boolean {
+  return actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet");
+}
 
 /** @param desired as `desiredChildren` gives them, in the order in which they are made */
 export function planChildren(

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaults, makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { observe } from "../../../../testing/model/plan/scene.ts";
+import { defaults, makeSpec } from "../../../../testing/model/plan.ts";
+import { observe } from "../../../../testing/model/scene.ts";
 import type { KVClusterSpec } from "../../api/types.ts";
 import { plan } from "../plan.ts";
 import { configMapFaults } from "./named-config-maps.ts";

@@ -4,12 +4,12 @@
  * annotations, among them those that exclude them from pruning.
  */
 import type { KVCluster, Retention } from "../../api/types.ts";
-import { isOwnedByRetention } from "../../desired/child-metadata.ts";
+import { isOwnedByRetention } from "../../desired/metadata.ts";
+import { describeMutation, explains } from "../../desired/mutations.ts";
 import type { Observed, ObservedClaim, ObservedOwnership } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
 import { isGoing } from "../facts/store-views.ts";
 import { neededSecrets } from "../secrets/secrets.ts";
-import { describeMutation, explains } from "./mutations.ts";
 
 /**
  * What is true of the claims and Secrets there are: `Retain` only once none has to be disowned. The

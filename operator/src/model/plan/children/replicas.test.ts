@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER_ID, factsIn, type Scene } from "../../../../testing/model/plan/scene.ts";
+import { CLUSTER_ID, factsIn, type Scene } from "../../../../testing/model/scene.ts";
 
 function replicas(scene: Scene): number {
   return factsIn(scene).replicas;

@@ -7,8 +7,9 @@ import { childKey } from "../../desired/children.ts";
 import { differsFrom } from "../../desired/difference.ts";
 import { immutableFields } from "../../desired/intent.ts";
 import { isJsonObject, type JsonObject } from "../../desired/json.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { CLASS_ANNOTATION } from "../../names.ts";
-import type { KubeObject, Observed } from "../../observed.ts";
+import type { Observed } from "../../observed.ts";
 
 /** The first immutable field that differs, in words; null: none. */
 export function immutableDifference(intent: KubeObject, live: KubeObject): string | null {

@@ -4,7 +4,7 @@
  */
 import type { Alarm } from "@kvcluster/protocol";
 import { stallsAfterMs } from "../limits.ts";
-import type { Problem } from "../status/problem.ts";
+import type { Problem } from "../status/condition.ts";
 import { type Facts, leaderOf } from "./facts.ts";
 import type { Place } from "./instances.ts";
 

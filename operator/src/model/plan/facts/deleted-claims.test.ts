@@ -1,9 +1,9 @@
 /** After a mistaken `kubectl delete pvc`, each volume exists for as long as its pod. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, type Life, run, told } from "../../../../testing/model/plan/life.ts";
-import { makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { makeSpec } from "../../../../testing/model/plan.ts";
+import { respond } from "../../../../testing/model/steps.ts";
+import { begin, condition, type Life, run, told } from "../../../../testing/world/lifecycle.ts";
 import { replaceMember } from "../steps/replace-member.ts";
 import { stuckPods } from "../steps/stuck-pods.ts";
 

@@ -21,14 +21,14 @@ import type {
 } from "../../observed.ts";
 import { appliedRetention } from "../children/ownership.ts";
 import { replicasOf, wantedReplicas } from "../children/replicas.ts";
+import { type RestoreState, restoreStateOf } from "../recovery/restore-backup.ts";
 import { type Recovery, recoveryOf } from "../recovery/state.ts";
 import { tlsStatusOf } from "../secrets/certificates.ts";
 import { encryptionStatusOf } from "../secrets/key-rotation.ts";
 import { startFaults } from "../secrets/secrets.ts";
 import { type Place, placesOf } from "./instances.ts";
-import { type MemberFact, membersOf } from "./member-facts.ts";
+import { type MemberFact, membersOf } from "./members.ts";
 import { inheritedStatus } from "./recreation.ts";
-import { type RestoreState, restoreStateOf } from "./restore-state.ts";
 import { extraMembers, storageMoveOf } from "./storage-move.ts";
 import { storeViewsOf } from "./store-views.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { observe } from "../../../../testing/model/plan/scene.ts";
+import { observe } from "../../../../testing/model/scene.ts";
 import { describePlace, placesOf } from "./instances.ts";
 import { storeViewsOf } from "./store-views.ts";
 

@@ -5,7 +5,7 @@
 
 import { DEGRADED_AFTER_MS } from "../limits.ts";
 import { type Facts, quorumOf } from "./facts.ts";
-import type { MemberFact } from "./member-facts.ts";
+import type { MemberFact } from "./members.ts";
 
 type Member = Pick<MemberFact, "name" | "nodeId">;
 

@@ -3,11 +3,12 @@
  * and still not work: a load balancer gets no address, or a volume never grows.
  */
 import { isJsonObject, valueAt } from "../../desired/json.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { childLabels, childNames, INSTANCE_LABEL, ports } from "../../names.ts";
-import type { KubeObject, Observed, ObservedClaim } from "../../observed.ts";
+import type { Observed, ObservedClaim } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
 import { DEGRADED_AFTER_MS, PROVISIONED_WITHIN_MS, stallsAfterMs } from "../limits.ts";
-import type { Problem } from "../status/problem.ts";
+import type { Problem } from "../status/condition.ts";
 import type { Facts } from "./facts.ts";
 
 /** Why the Service for clients can't reach the pods. Returns null if it can. */

@@ -8,7 +8,7 @@ import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { membersMax } from "../../desired/tls.ts";
 import { podName } from "../../names.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
-import type { MemberFact } from "./member-facts.ts";
+import type { MemberFact } from "./members.ts";
 
 /**
  * Whether the spec names a class that the claim doesn't have. A claim that asked for the class

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { observe } from "../../../../testing/model/plan/scene.ts";
+import { observe } from "../../../../testing/model/scene.ts";
 import type { Observed } from "../../observed.ts";
 import { storeViewsOf } from "./store-views.ts";
 

@@ -1,8 +1,9 @@
 /** Creates the pods and the claim that a recovery needs, commits it, and cleans up after it. */
 import type { DesiredInputs } from "../../desired/inputs.ts";
 import { buildInspectionPod, buildSalvageClaim, buildSalvagePod } from "../../desired/restore.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { INTENT_ANNOTATION } from "../../names.ts";
-import type { KubeObject, Observed, ObservedRecoveryPod } from "../../observed.ts";
+import type { Observed, ObservedRecoveryPod } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
 import type { KubeAction } from "../action.ts";
 import type { Recovery, Salvage } from "./state.ts";

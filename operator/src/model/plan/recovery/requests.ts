@@ -9,7 +9,7 @@ import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { describePlace } from "../facts/instances.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
+import type { MemberFact } from "../facts/members.ts";
 import { READY_PODS_WAIT_MS } from "../limits.ts";
 import type { Recovery } from "./state.ts";
 

@@ -1,7 +1,7 @@
 /** The operator's part in a rotation of encryption keys, from the first key to its deletion. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/plan/scene.ts";
+import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/scene.ts";
 import type { KVClusterSpec, KVClusterStatus } from "../../api/types.ts";
 import type { Observed, ObservedKeyRing, ToldKeys } from "../../observed.ts";
 import { formatTime } from "../../time.ts";

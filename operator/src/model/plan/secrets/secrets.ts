@@ -1,7 +1,7 @@
 /** Secrets that the operator generates: made where they are missing, never written again. */
 
 import type { KVCluster } from "../../api/types.ts";
-import { isOwnedByRetention } from "../../desired/child-metadata.ts";
+import { isOwnedByRetention } from "../../desired/metadata.ts";
 import { keyRingSecretName } from "../../desired/pod/volumes.ts";
 import { certificateSecretName, hasForeignCertificate } from "../../desired/tls.ts";
 import { childLabels, childNames, paths } from "../../names.ts";

@@ -1,12 +1,12 @@
 /** Can clients of the Service read and write? The operator only reports this condition. */
 import { selectorLabels } from "../../names.ts";
-import type { ChildrenPlan } from "../children/children-planner.ts";
+import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/clients.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
 import { describePlace } from "../facts/instances.ts";
 import { whyRecoveryIsRequired } from "../facts/lost-quorum.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
-import { describeRecovery } from "../recovery/step.ts";
+import type { MemberFact } from "../facts/members.ts";
+import { describeRecovery } from "../recovery/report.ts";
 import { conditionOf, type Finding } from "./condition.ts";
 import type { AvailableReason } from "./reasons.ts";
 

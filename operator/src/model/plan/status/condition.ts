@@ -1,6 +1,8 @@
-/** A condition before it has its times, and how it gets them (Kubernetes API conventions). */
+/** The inputs of a condition, and its timestamps (Kubernetes API conventions). */
 import type { Condition, KVClusterStatus } from "../../api/types.ts";
 import { formatTime } from "../../time.ts";
+import type { Grace } from "../facts/symptoms.ts";
+import type { DegradedReason } from "./reasons.ts";
 
 export interface Finding<Reason extends string> {
   readonly status: Condition["status"];
@@ -30,4 +32,17 @@ export function conditionOf(
   type: Condition["type"],
 ): Condition | null {
   return status?.conditions?.find((condition) => condition.type === type) ?? null;
+}
+
+/** Something that is wrong with a cluster: the input of the conditions Degraded and Stalled. */
+export interface Problem {
+  readonly reason: DegradedReason;
+  readonly message: string;
+  /** The problem is reported only after this grace period. Omitted: at once. */
+  readonly grace?: Grace;
+  /**
+   * Once reported for so long, the problem makes a cluster that isn't Ready Stalled. Omitted:
+   * never, because the operator or Kubernetes will solve it, or it doesn't hold up the spec.
+   */
+  readonly stallsAfterMs?: number;
 }

@@ -1,15 +1,14 @@
 /** What is wrong, also while the store still serves. The gravest gives the reason. */
-import type { ChildrenPlan } from "../children/children-planner.ts";
+import type { ChildrenPlan } from "../children/children.ts";
 import { findAlarms, isNodeReady } from "../facts/clients.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
 import { describePlace, isFailing, isStuck, type Place } from "../facts/instances.ts";
-import { lossOf, whyDoomed, whyUnreachable } from "../facts/loss.ts";
 import { findVolumeProblems } from "../facts/object-health.ts";
+import { lossOf, whyDoomed, whyUnreachable } from "../facts/replacement.ts";
 import { podNotReady } from "../facts/symptoms.ts";
 import { DEGRADED_AFTER_MS, stallsAfterMs } from "../limits.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
-import type { Finding } from "./condition.ts";
-import type { Problem } from "./problem.ts";
+import type { Finding, Problem } from "./condition.ts";
 import type { AvailableReason, DegradedReason } from "./reasons.ts";
 
 export interface DegradedSources {

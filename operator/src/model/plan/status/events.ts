@@ -6,7 +6,7 @@
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import type { EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
-import { recoveryEvents } from "../recovery/step.ts";
+import { recoveryEvents } from "../recovery/report.ts";
 import { event } from "../steps/step.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { conditionOf } from "./condition.ts";

@@ -8,8 +8,8 @@ import { stableHash } from "../../desired/stable-hash.ts";
 import { type History, hasLasted, recordSymptoms } from "../facts/symptoms.ts";
 import { stallsAfterMs } from "../limits.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
+import type { Problem } from "./condition.ts";
 import { conditionOf, type Finding, toCondition } from "./condition.ts";
-import type { Problem } from "./problem.ts";
 import type { DegradedReason, EventReason, ProgressingReason } from "./reasons.ts";
 
 type StalledReason = DegradedReason | ProgressingReason;

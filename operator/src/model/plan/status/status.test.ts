@@ -1,8 +1,8 @@
 /** Each reason of each condition, and what brings it about. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeSpec, planStatefulSetOnly } from "../../../../testing/model/plan/plan.ts";
-import { CLUSTER_ID, NOW, observe, type Scene } from "../../../../testing/model/plan/scene.ts";
+import { makeSpec, planStatefulSetOnly } from "../../../../testing/model/plan.ts";
+import { CLUSTER_ID, NOW, observe, type Scene } from "../../../../testing/model/scene.ts";
 import type { Condition, KVClusterStatus } from "../../api/types.ts";
 import { createPlanner } from "../plan.ts";
 import { conditionReasons } from "./reasons.ts";

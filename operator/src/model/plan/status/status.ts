@@ -2,20 +2,18 @@
 import { statusLimits } from "../../api/status-schema.ts";
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import { selectorLabels } from "../../names.ts";
-import type { ChildrenPlan } from "../children/children-planner.ts";
+import type { ChildrenPlan } from "../children/children.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
-import { missingOf } from "../facts/missing.ts";
+import type { MemberFact } from "../facts/members.ts";
 import { restartedAtOf } from "../facts/recreation.ts";
-import { replacementsOf, replacingOf } from "../facts/replacements.ts";
+import { missingOf, replacementsOf, replacingOf } from "../facts/replacement.ts";
 import { hasLasted, leaderless, recordSymptoms } from "../facts/symptoms.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { findAvailable, isLeaderless } from "./available.ts";
 import { type Finding, toCondition } from "./condition.ts";
 import { type DegradedSources, findDegraded, findProblems } from "./degraded.ts";
 import { findProgressing } from "./progressing.ts";
-import { findReady } from "./ready.ts";
-import type { AvailableReason } from "./reasons.ts";
+import type { AvailableReason, ProgressingReason } from "./reasons.ts";
 import { findObstacles, findStalled } from "./stalled.ts";
 
 export interface StatusSources {
@@ -155,4 +153,26 @@ function versionOf({ cluster, places }: Facts): string | null {
   );
   const isOne = versions.length > 0 && new Set(versions).size === 1;
   return isOne ? (versions[0] ?? null) : (cluster.status?.currentVersion ?? null);
+}
+
+/** Also what people hold back on purpose: a pipeline must not wait for them. */
+const settled: ReadonlySet<string> = new Set<ProgressingReason>([
+  "AsSpecified",
+  "Hibernated",
+  "Paused",
+  "RollPaused",
+]);
+
+/**
+ * The condition Ready: the spec is applied and the store serves. Helm, Flux, Argo CD and
+ * `kubectl wait` wait for it (kstatus). It summarizes Available and Progressing.
+ */
+export function findReady(
+  available: Finding<AvailableReason>,
+  progressing: Finding<ProgressingReason>,
+): Finding<AvailableReason | ProgressingReason> {
+  const isAsWanted = available.status === "True" || available.reason === "Hibernated";
+  if (!isAsWanted) return available;
+  const isSettled = progressing.status === "False" && settled.has(progressing.reason);
+  return { ...progressing, status: isSettled ? "True" : "False" };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { observe } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { observe } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import type { NodeView, Observed } from "../../observed.ts";
 import { factsOf } from "../facts/facts.ts";
 import { addresses } from "./addresses.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER_ID } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { CLUSTER_ID } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import { bootstrap } from "./bootstrap.ts";
 
 const blank = { 0: "blank", 1: "blank", 2: "blank" } as const;

@@ -1,6 +1,7 @@
 /**
- * Makes the store, once: at ordinal 0, when nothing says that there ever was one and every node has
- * responded that it is blank. One node with an identity, or one that does not respond, forbids it.
+ * Creates the store, once, at ordinal 0. There must be no sign of an earlier store, and every node
+ * must have reported that it is blank. A single node that has an identity or doesn't respond
+ * prevents it.
  */
 import { SAVED_STATUS_ANNOTATION } from "../../names.ts";
 import type { Facts } from "../facts/facts.ts";
@@ -55,3 +56,12 @@ function whyAwaited({ places, cluster }: Facts, ordinal: number): readonly strin
   if (claim === null) return [`the volume claim of ${name} lacks the label of this KVCluster`];
   return isGoing(claim) ? [`the claim of ${name} is being deleted`] : [];
 }
+
+/** Reports the progress of a restore. `planRestore` creates its objects. */
+export const restore: Step = ({ restore: state }) => {
+  if (state === null) return null;
+  const { type, why: message } = state;
+  if (type === "running" || type === "waiting")
+    return { type: "wait", reason: "Restoring", message };
+  return { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" };
+};

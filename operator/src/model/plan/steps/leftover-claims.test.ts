@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
-import { leftoverClaims } from "./leftover-claims.ts";
+import { makeSpec } from "../../../../testing/model/plan.ts";
+import { respond } from "../../../../testing/model/steps.ts";
+import { leftoverClaims } from "./scale-down.ts";
 
 const shrunk = { pods: 3, claims: 5 };
 

@@ -1,9 +1,9 @@
 /** tests/simulation/operator/storage-class.test.ts covers whole moves. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeCluster, makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { CLUSTER_ID, type Scene } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { makeCluster, makeSpec } from "../../../../testing/model/plan.ts";
+import { CLUSTER_ID, type Scene } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { moveVolumes } from "./move-volumes.ts";
 

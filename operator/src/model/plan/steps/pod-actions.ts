@@ -3,7 +3,7 @@ import { evictionsMax } from "../../desired/pod-disruption-budget.ts";
 import type { Action } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import type { Place } from "../facts/instances.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
+import type { MemberFact } from "../facts/members.ts";
 
 /** A pod that is being deleted already is deleted once more only when its grace has run out. */
 export function deletePod({ now }: Facts, { pod }: Place, why: string): readonly Action[] {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NOW } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
-import { removedNodes } from "./removed-nodes.ts";
+import { NOW } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
+import { removedNodes } from "./replace-member.ts";
 
 const both = ["deleteClaim data-demo-2", "deletePod demo-2"];
 

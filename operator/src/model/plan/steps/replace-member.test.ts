@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeSpec } from "../../../../testing/model/plan/plan.ts";
-import { CLUSTER_ID, LONG_AGO, NOW, type Scene } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { makeSpec } from "../../../../testing/model/plan.ts";
+import { CLUSTER_ID, LONG_AGO, NOW, type Scene } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { ObservedPod } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
-import { removedNodes } from "./removed-nodes.ts";
-import { ghostLearners, replaceMember } from "./replace-member.ts";
+import { ghostLearners, removedNodes, replaceMember } from "./replace-member.ts";
 
 const away = { 2: "unreachable" } as const;
 const silent = { isReady: false, isMachineSilent: true } as const;

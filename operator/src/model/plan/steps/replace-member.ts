@@ -1,15 +1,32 @@
 /**
- * Members that nobody is any more. A learner whose node has no such identity never took part: it is
- * removed at once. A voter that lost its volume or machine is removed only under brakes: a healthy
- * majority of the others, a minimum time, one at a time, so many a day.
+ * Replaces members whose node is gone. A learner whose node doesn't have its identity never took
+ * part, and is removed at once. A voter that lost its volume or machine is removed only if the
+ * others are a healthy majority, after a minimum time, one at a time, and within a daily limit.
  */
 import { formatTime, parseTime } from "../../time.ts";
-import { countQuorum, describeQuorum, type Facts, isSafeWithout } from "../facts/facts.ts";
-import { type Loss, lossOf } from "../facts/loss.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
-import { replaceableAt } from "../facts/missing.ts";
-import { othersNeeded, replacementsOf, replacingOf } from "../facts/replacements.ts";
+import {
+  countQuorum,
+  describeQuorum,
+  type Facts,
+  isSafeWithout,
+  isWanted,
+  memberAt,
+} from "../facts/facts.ts";
+import type { Place } from "../facts/instances.ts";
+import type { MemberFact } from "../facts/members.ts";
+import {
+  foreignClusterOf,
+  hasOversizedClaim,
+  type Loss,
+  lossOf,
+  othersNeeded,
+  replaceableAt,
+  replacementsOf,
+  replacingOf,
+  whyUnreachable,
+} from "../facts/replacement.ts";
 import { REPLACEMENTS_WINDOW_MS } from "../limits.ts";
+import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
 
@@ -111,4 +128,48 @@ function removal(member: MemberFact, why: string): StepResult {
     actions: [{ type: "removeMember", member: name, nodeId, why, isReplacement: isVoter }],
     events: [event(isVoter ? "ReplacingMember" : "RemovingMember", why)],
   };
+}
+
+/**
+ * Wipes a node that isn't a member but has a wanted ordinal: it was removed for a replacement, or by
+ * a scale-down that was reverted. Its claim is deleted, then its pod, and it restarts blank.
+ */
+export const removedNodes: Step = (facts) => {
+  if (facts.leaderView === null) return null;
+  for (const place of facts.places) {
+    if (!isWanted(facts, place.ordinal) || memberAt(facts, place) !== null) continue;
+    const why = whyDiscarded(facts, place);
+    if (why === null) continue;
+    const actions = [...deleteClaim(place, why), ...deletePod(facts, place, why)];
+    if (actions.length === 0) continue;
+    return {
+      type: "act",
+      reason: "Replacing",
+      message: `${place.name} comes back with an empty volume: ${why}`,
+      actions,
+      events: [event("DiscardingNode", `${place.name}, no member of the store: ${why}`)],
+    };
+  }
+  return null;
+};
+
+function whyDiscarded(facts: Facts, place: Place): string | null {
+  const { standing, nodeId, claim } = place;
+  if (standing === "removed") {
+    return nodeId === null ? "it was removed" : `node ${nodeId} was removed`;
+  }
+  // The operator never deletes another cluster's data.
+  if (foreignClusterOf(facts, place) !== null && claim?.isDeleting !== true) return null;
+  if (standing === "corrupt") return "its data are corrupt";
+  // Begun by a pass that was stopped, or by a person: no member may ever stand on it.
+  if (claim?.isDeleting === true) return "its claim is being deleted";
+  if (hasOversizedClaim(facts, place)) return "its unbound claim is larger than the spec";
+  // A claim that is not bound yet is in nobody's way.
+  if (claim === null || claim.phase === "Pending") return null;
+  const why = whyUnreachable(facts, place);
+  return why === null || !isLasting(facts, place) ? null : why;
+}
+
+function isLasting({ now, spec }: Facts, { pod }: Place): boolean {
+  return pod !== null && now - pod.readySince >= spec.repair.replaceAfterSeconds * 1000;
 }

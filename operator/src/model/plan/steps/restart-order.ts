@@ -5,7 +5,7 @@
 import { isEndpoint, isNodeReady } from "../facts/clients.ts";
 import type { Facts } from "../facts/facts.ts";
 import { isFailing, type Place } from "../facts/instances.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
+import type { MemberFact } from "../facts/members.ts";
 import {
   CAUGHT_UP_LAG_MAX,
   DEGRADED_AFTER_MS,

@@ -1,8 +1,8 @@
 // A backup is restored once, before there is a store, and never over data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaults } from "../../../../testing/model/plan/plan.ts";
-import { CLUSTER_ID, observe, type Scene } from "../../../../testing/model/plan/scene.ts";
+import { defaults } from "../../../../testing/model/plan.ts";
+import { CLUSTER_ID, observe, type Scene } from "../../../../testing/model/scene.ts";
 import type { RestoreSpec } from "../../api/types.ts";
 import { INTENT_ANNOTATION } from "../../names.ts";
 import type { ObservedRestorePod, RestoreOutcome } from "../../observed.ts";

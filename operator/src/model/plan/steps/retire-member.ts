@@ -1,14 +1,13 @@
 /**
- * Takes a member that serves out of the store, without an error for its clients. A leader hands
- * over first. Then the node is taken out of the Service, because a removed member can't serve the
+ * Removes a serving member without causing errors for clients. A leader first transfers its
+ * leadership. Then the node is taken out of the Service, because a removed member can't serve the
  * clients that still reach it.
  */
-import type { Facts } from "../facts/facts.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
+import { type Facts, isOutdated, isWanted } from "../facts/facts.ts";
+import type { MemberFact } from "../facts/members.ts";
 import { OUT_OF_SERVICE_AFTER_MS } from "../limits.ts";
 import type { ProgressingReason } from "../status/reasons.ts";
 import { event, type StepResult } from "./step.ts";
-import { substituteLeader, transferTarget } from "./transfer-target.ts";
 
 export interface Retirement {
   readonly reason: ProgressingReason;
@@ -70,4 +69,25 @@ function drain({ name, takesPart }: MemberFact, { reason, task }: Retirement): S
     actions: [{ type: "drainNode", pod: name, why }],
     events: [event("DrainingNode", why)],
   };
+}
+
+/** A caught-up voter that stays; null: there is none. Up-to-date pods first, then low ordinals. */
+export function transferTarget(facts: Facts): MemberFact | null {
+  const able = ableVoters(facts).filter(
+    ({ ordinal }) => ordinal !== null && isWanted(facts, ordinal),
+  );
+  return able.find((member) => !isOld(facts, member)) ?? able[0] ?? null;
+}
+
+/** The same, or one that a scale-down will remove: the leader itself is to come back. */
+export function substituteLeader(facts: Facts): MemberFact | null {
+  return transferTarget(facts) ?? ableVoters(facts)[0] ?? null;
+}
+
+function ableVoters({ members }: Facts): readonly MemberFact[] {
+  return members.filter(({ isVoter, isLeader, isCaughtUp }) => isVoter && !isLeader && isCaughtUp);
+}
+
+function isOld(facts: Facts, { place }: MemberFact): boolean {
+  return place !== null && isOutdated(facts, place);
 }

@@ -1,13 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  CLUSTER_ID,
-  factsIn,
-  NOW,
-  observe,
-  type Scene,
-} from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { CLUSTER_ID, factsIn, NOW, observe, type Scene } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import type { ObservedPod } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
 import { factsOf } from "../facts/facts.ts";

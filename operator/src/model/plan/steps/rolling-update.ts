@@ -8,9 +8,8 @@ import { formatTime, parseTime } from "../../time.ts";
 import { isAuditBlocked, isNodeReady } from "../facts/clients.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
 import { describePlace, type Place } from "../facts/instances.ts";
-import { whyDoomed } from "../facts/loss.ts";
-import { describeLag, type MemberFact } from "../facts/member-facts.ts";
-import { othersNeeded } from "../facts/replacements.ts";
+import { describeLag, type MemberFact } from "../facts/members.ts";
+import { othersNeeded, whyDoomed } from "../facts/replacement.ts";
 import { hasLasted, leaderless, podNotReady } from "../facts/symptoms.ts";
 import { ROLL_READY_WITHIN_MS } from "../limits.ts";
 import { isLeaderless } from "../status/available.ts";
@@ -21,8 +20,8 @@ import {
   inRestartOrder,
   isOutOfService,
 } from "./restart-order.ts";
+import { transferTarget } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
-import { transferTarget } from "./transfer-target.ts";
 
 export const rollingUpdate: Step = (facts) => {
   const outdated = facts.places.filter(

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LONG_AGO, NOW } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { LONG_AGO, NOW } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import { OUT_OF_SERVICE_AFTER_MS } from "../limits.ts";
 import { scaleDown } from "./scale-down.ts";
 

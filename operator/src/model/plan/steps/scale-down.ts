@@ -9,11 +9,14 @@ import {
   type Facts,
   isSafeWithout,
   isWanted,
+  memberAt,
 } from "../facts/facts.ts";
-import { whyDoomed } from "../facts/loss.ts";
-import type { MemberFact } from "../facts/member-facts.ts";
+import type { Place } from "../facts/instances.ts";
+import type { MemberFact } from "../facts/members.ts";
+import { whyDoomed } from "../facts/replacement.ts";
+import { deleteClaim } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
-import type { Step, StepResult } from "./step.ts";
+import { event, type Step, type StepResult } from "./step.ts";
 
 export const scaleDown: Step = (facts) => {
   const { spec, leaderView } = facts;
@@ -63,4 +66,43 @@ function rejection(facts: Facts, member: MemberFact, task: string): StepResult {
       : `too much data would go with pods: the volume claims of ${names} were deleted`;
   const message = `${task}; without ${member.name} ${why}`;
   return { type: "blocked", reason: "ScaleDownBlocked", message, event: "ScaleDownBlocked" };
+}
+
+/**
+ * Waits for the pods above the StatefulSet's replicas to stop, then deletes their claims if the spec
+ * says so. It needs the leader's member list, which is confirmed again before each deletion.
+ */
+export const leftoverClaims: Step = (facts) => {
+  const { leaderView, spec, statefulSet, replicas, places } = facts;
+  if (leaderView === null || statefulSet === null || spec.replicas === 0) return null;
+  const first = Math.max(replicas, statefulSet.replicas);
+  const leftover = places.filter(
+    (place) => place.ordinal >= first && memberAt(facts, place) === null,
+  );
+  return deletion(facts, leftover) ?? awaitEnd(leftover);
+};
+
+function deletion({ spec }: Facts, leftover: readonly Place[]): StepResult | null {
+  if (spec.storage.retention.whenScaled === "Retain") return null;
+  const free = leftover.filter(({ pod, claim }) => pod === null && claim?.isDeleting === false);
+  if (free.length === 0) return null;
+  const names = free.map(({ claim }) => claim?.name ?? "").join(", ");
+  const why = "a scale-down removed its member and whenScaled is Delete";
+  return {
+    type: "act",
+    reason: "ScalingDown",
+    message: `deletes ${names}: ${why}`,
+    actions: free.flatMap((place) => deleteClaim(place, why)),
+    events: [event("DeletingClaim", `${names}: ${why}`)],
+  };
+}
+
+/** Told as long as it lasts: whoever waits for the end may scale again, or count claims. */
+function awaitEnd(leftover: readonly Place[]): StepResult | null {
+  const going = leftover.flatMap(({ name, pod, claim }) => {
+    if (pod !== null) return [name];
+    return claim?.isDeleting === true ? [claim.name] : [];
+  });
+  if (going.length === 0) return null;
+  return { type: "wait", reason: "ScalingDown", message: `waits for ${going.join(", ")} to go` };
 }

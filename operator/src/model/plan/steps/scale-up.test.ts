@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import { scaleUp } from "./scale-up.ts";
 
 test("blank nodes at wanted ordinals are admitted one at a time, the lowest first", () => {

@@ -4,7 +4,7 @@
  */
 import { type Facts, memberAt } from "../facts/facts.ts";
 import { describePlace, type Place } from "../facts/instances.ts";
-import { describeLag, type MemberFact } from "../facts/member-facts.ts";
+import { describeLag, type MemberFact } from "../facts/members.ts";
 import { event, type Step } from "./step.ts";
 
 export const scaleUp: Step = (facts) => {

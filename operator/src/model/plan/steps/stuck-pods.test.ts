@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NOW, type Scene } from "../../../../testing/model/plan/scene.ts";
-import { respond } from "../../../../testing/model/plan/steps.ts";
+import { NOW, type Scene } from "../../../../testing/model/scene.ts";
+import { respond } from "../../../../testing/model/steps.ts";
 import { stuckPods } from "./stuck-pods.ts";
 
 const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;

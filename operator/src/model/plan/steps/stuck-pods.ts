@@ -12,7 +12,7 @@ import {
   isUnscheduled,
   type Place,
 } from "../facts/instances.ts";
-import { whyDoomed } from "../facts/loss.ts";
+import { whyDoomed } from "../facts/replacement.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 import { deletePod } from "./pod-actions.ts";
 import { event, type Step, type StepResult } from "./step.ts";

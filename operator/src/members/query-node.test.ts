@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test } from "node:test";
+import { KVStoreClient } from "@kvcluster/client";
+import { surveyNode } from "./query-node.ts";
+
+test("a node that doesn't respond is unreachable after 1.5 s", { timeout: 30_000 }, async (t) => {
+  const silent = createServer().listen(0, "127.0.0.1");
+  await once(silent, "listening");
+  t.after(() => silent.close().closeAllConnections());
+  const endpoints = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const limits = { timeoutMs: 60_000, readAttemptTimeoutMs: 60_000 };
+  await using client = new KVStoreClient({ endpoints, limits });
+  let nowMs = performance.now();
+  t.mock.method(performance, "now", () => nowMs);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const view = surveyNode("kv-0", client);
+  await once(silent, "request");
+  nowMs += 1_501;
+  t.mock.timers.tick(1_501);
+  assert.deepEqual(await view, { pod: "kv-0", type: "unreachable", why: "DEADLINE_EXCEEDED" });
+});

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { childOf, inputsWith, settled, templateField } from "../../../testing/model/desired.ts";
+import type { KubeObject } from "../kube-object.ts";
+import type { Observed } from "../observed.ts";
+import { certManagerFaults } from "../plan/secrets/certificates.ts";
+import { secretFaults } from "../plan/secrets/secrets.ts";
+import type { DesiredInputs } from "./inputs.ts";
+import { valueAt } from "./json.ts";
+import { certificateSecretName } from "./tls.ts";
+
+const tls = {
+  mode: "CertManager",
+  issuerRef: { name: "company" },
+  certificateLifetime: "90m",
+  hosts: ["store.example.com", "10.0.0.1"],
+};
+const capabilities = { serviceMonitor: false, prometheusRule: false, certificate: true };
+const inputs: DesiredInputs = inputsWith({ tls }, { capabilities });
+const name = certificateSecretName(inputs.cluster);
+const key = `Certificate/${name}`;
+
+test("cert-manager is asked for a certificate, and nodes mount its Secret", () => {
+  const { spec } = childOf(inputs, key);
+  assert.deepEqual(valueAt(spec, "issuerRef"), {
+    ...{ name: "company", kind: "Issuer", group: "cert-manager.io" },
+  });
+  assert.equal(valueAt(spec, "duration"), "1h30m0s");
+  assert.deepEqual(valueAt(spec, "ipAddresses"), ["127.0.0.1", "::1", "10.0.0.1"]);
+  const names = valueAt(spec, "dnsNames") as readonly string[];
+  for (const name of ["store.shop.svc", "*.store-peers.shop.svc", "store.example.com"]) {
+    assert.ok(names.includes(name), name);
+  }
+  const secretName = valueAt(spec, "secretName");
+  const volumes = templateField(inputs, "spec", "volumes") as { name: string }[];
+  const mounted = volumes.find(({ name }) => name === "node-tls");
+  assert.equal(valueAt(mounted, "secret", "secretName"), secretName);
+});
+
+test("nodes get the certificate of another issuer by a restart, so it can be paused", () => {
+  const { cluster } = inputsWith({ tls: { ...tls, issuerRef: { name: "other" } } });
+  assert.notEqual(certificateSecretName(cluster), name);
+  const { cluster: same } = inputsWith({ tls: { ...tls, certificateLifetime: "2h", hosts: [] } });
+  assert.equal(certificateSecretName(same), name);
+});
+
+function faultsOf(changes: Partial<Observed>): readonly string[] {
+  return certManagerFaults({ ...settled(inputs), ...changes });
+}
+
+test("what keeps cert-manager from issuing is told", () => {
+  const without = { serviceMonitor: false, prometheusRule: false, certificate: false };
+  assert.match(faultsOf({ capabilities: without }).join(), /install cert-manager/);
+  assert.throws(() => childOf({ ...inputs, capabilities: without }, key));
+  assert.match(faultsOf({}).join(), /^Certificate .* isn't ready: cert-manager hasn't looked/);
+  const withStatus = (status: string): Partial<Observed> => {
+    const conditions = [{ type: "Ready", status, message: "Issuer company not found" }];
+    const live: KubeObject = { ...childOf(inputs, key), status: { conditions } };
+    return { children: new Map([[key, live]]) };
+  };
+  assert.deepEqual(faultsOf(withStatus("False")), [
+    `Certificate ${name} isn't ready: Issuer company not found`,
+  ]);
+  assert.deepEqual(faultsOf(withStatus("True")), []);
+  assert.deepEqual(secretFaults(settled(inputs)), [
+    `Secret ${name} does not exist: cert-manager makes it for the Certificate`,
+  ]);
+});

@@ -1,0 +1,121 @@
+/**
+ * Names, labels, annotations and owner references of a KVCluster's objects. Volume claims and
+ * Secrets are patched instead of applied: other controllers create them too, and their additions
+ * must stay.
+ */
+
+import { isFromOtherCluster, readSavedStatus, saveStatus } from "../api/saved-status.ts";
+import type { KVCluster } from "../api/types.ts";
+import type { KubeObject, OwnerReference } from "../kube-object.ts";
+import { API_GROUP, API_VERSION, childLabels } from "../names.ts";
+import type { ObservedClaim } from "../observed.ts";
+import { keepAnnotations } from "./argo-cd.ts";
+import { differencesFrom } from "./difference.ts";
+
+type Metadata = KubeObject["metadata"];
+
+/** Makes an object go when the KVCluster goes, and tells who reconciles it. */
+export function controllerRef({ metadata }: KVCluster): OwnerReference {
+  return {
+    apiVersion: `${API_GROUP}/${API_VERSION}`,
+    kind: "KVCluster",
+    name: metadata.name,
+    uid: metadata.uid,
+    controller: true,
+    blockOwnerDeletion: true,
+  };
+}
+
+/** What a child adds to the metadata of all. Ours win over labels that a user adds. */
+export interface MetadataExtras {
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
+export function childMetadata(
+  cluster: KVCluster,
+  name: string,
+  { labels = {}, annotations = {} }: MetadataExtras = {},
+): Metadata {
+  return {
+    name,
+    namespace: cluster.metadata.namespace,
+    labels: { ...labels, ...childLabels(cluster.metadata.name) },
+    ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
+    ownerReferences: [controllerRef(cluster)],
+  };
+}
+
+/** Generated Secrets and the CA are deleted with the KVCluster only if its data is. */
+export function isOwnedByRetention({ spec }: KVCluster): boolean {
+  return spec.storage.retention.whenDeleted === "Delete";
+}
+
+/** Metadata of an object that outlives the KVCluster if `retention.whenDeleted` is `Retain`. */
+export function retainedMetadata(cluster: KVCluster, name: string): Metadata {
+  const owned = childMetadata(cluster, name, { annotations: keepAnnotations() });
+  const { ownerReferences: _, ...unowned } = owned;
+  return isOwnedByRetention(cluster) ? owned : unowned;
+}
+
+type Texts = Readonly<Record<string, string>>;
+
+/** @param present annotations that the claim has */
+export function claimMetadata(
+  { spec }: KVCluster,
+  present: Texts = {},
+): { readonly labels: Texts; readonly annotations: Texts } {
+  const { labels = {}, annotations = {} } = spec.storage;
+  const kept = keepAnnotations({ ...present, ...annotations });
+  return { labels, annotations: { ...annotations, ...kept } };
+}
+
+/** What a live claim or Secret should have, and nothing else of it. */
+export function keptMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
+  const { apiVersion, kind, metadata } = live;
+  const { name, namespace, annotations } = metadata;
+  const wanted =
+    kind === "PersistentVolumeClaim"
+      ? claimMetadata(cluster, annotations)
+      : { annotations: keepAnnotations(annotations) };
+  return { apiVersion, kind, metadata: { name, namespace, ...wanted } };
+}
+
+/** What the operator patches into a claim or Secret: `keptMetadata`, and a claim's saved status. */
+export function patchedMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
+  const kept = keptMetadata(cluster, live);
+  if (live.kind !== "PersistentVolumeClaim") return kept;
+  const annotations = { ...kept.metadata.annotations, ...statusToSave(cluster, live) };
+  return { ...kept, metadata: { ...kept.metadata, annotations } };
+}
+
+/**
+ * A retained claim of an earlier cluster keeps its annotation until a member uses the claim. While
+ * its node doesn't respond, the annotation is the only evidence that the data isn't ours to delete.
+ */
+function statusToSave(cluster: KVCluster, { metadata }: KubeObject): Texts {
+  const saved = readSavedStatus(metadata.annotations);
+  const isUsed = cluster.status?.members?.some(({ name }) => metadata.name.endsWith(`-${name}`));
+  const isForeign = saved !== null && isFromOtherCluster(saved, cluster) && isUsed !== true;
+  return isForeign ? {} : saveStatus(cluster);
+}
+
+/** What a live claim's annotations say about the status. */
+export function observeSavedStatus(
+  cluster: KVCluster,
+  claim: KubeObject,
+): Pick<ObservedClaim, "savedStatus" | "unsaved"> {
+  const { apiVersion, kind, metadata } = claim;
+  const { name, namespace } = metadata;
+  const wanted = {
+    apiVersion,
+    kind,
+    metadata: { name, namespace, annotations: statusToSave(cluster, claim) },
+  };
+  const savedStatus = readSavedStatus(metadata.annotations);
+  const unsaved = differencesFrom(wanted, claim);
+  return {
+    ...(savedStatus === null ? {} : { savedStatus }),
+    ...(unsaved.length === 0 ? {} : { unsaved }),
+  };
+}

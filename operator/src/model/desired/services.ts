@@ -1,0 +1,56 @@
+/** The two Services of a KVCluster. */
+
+import type { KubeObject } from "../kube-object.ts";
+import { childNames, ports, SERVICE_LABEL, selectorLabels } from "../names.ts";
+import type { DesiredInputs } from "./inputs.ts";
+import { childMetadata } from "./metadata.ts";
+
+/** Service NAME: balances clients over the ready nodes. It doesn't expose metrics. */
+export function buildClientService({ cluster }: DesiredInputs): KubeObject {
+  // What is left has the names of `ServiceSpec`. Consent to plain HTTP is the schema's business.
+  const { labels, annotations, allowPlainHttp: _, nodePort, ...spec } = cluster.spec.service;
+  const http = { name: "http", port: ports.http, targetPort: "http", protocol: "TCP" };
+  const etcd = { name: "etcd", port: ports.etcd, targetPort: "etcd", protocol: "TCP" };
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).clientService, {
+      labels: { ...labels, [SERVICE_LABEL]: "client" },
+      annotations,
+    }),
+    spec: {
+      ...spec,
+      sessionAffinity: "None",
+      selector: selectorLabels(cluster.metadata.name),
+      ports: [
+        { ...http, ...(nodePort === undefined ? {} : { nodePort }) },
+        ...(cluster.spec.etcd.enabled ? [etcd] : []),
+      ],
+    },
+  };
+}
+
+/**
+ * Headless Service NAME-peers: a DNS name for each pod, even before it is ready, because nodes need
+ * each other to become ready. Prometheus finds the metrics port here.
+ */
+export function buildHeadlessService({ cluster }: DesiredInputs): KubeObject {
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: childMetadata(cluster, childNames(cluster.metadata.name).headlessService, {
+      labels: { [SERVICE_LABEL]: "peers" },
+    }),
+    spec: {
+      type: "ClusterIP",
+      clusterIP: "None",
+      publishNotReadyAddresses: true,
+      selector: selectorLabels(cluster.metadata.name),
+      ports: [
+        { name: "http", port: ports.http, targetPort: "http", protocol: "TCP" },
+        { name: "peer", port: ports.peer, targetPort: "peer", protocol: "TCP" },
+        { name: "metrics", port: ports.metrics, targetPort: "metrics", protocol: "TCP" },
+      ],
+    },
+  };
+}

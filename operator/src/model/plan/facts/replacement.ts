@@ -1,0 +1,173 @@
+/**
+ * Which members need a replacement, for how long they have been missing, and which ones were
+ * replaced recently. steps/replace-member.ts acts on these facts.
+ *
+ * A member needs a replacement if its volume or machine is lost, corrupt or unreachable. Problems
+ * that a new volume can't fix don't count: a pod that crashes, can't be scheduled or lacks a
+ * Secret, a wrong image, or a learner that is catching up.
+ */
+import { isFromOtherCluster } from "../../api/saved-status.ts";
+import type { MissingStatus } from "../../api/types.ts";
+import { ordinalOf } from "../../names.ts";
+import { compareQuantities } from "../../quantity.ts";
+import { formatTime, parseTime } from "../../time.ts";
+import {
+  MISSING_STEP_MS,
+  MISSING_STEP_MS_MAX,
+  REPLACEMENTS_WINDOW_MS,
+  STUCK_AFTER_MS,
+} from "../limits.ts";
+import { conditionOf } from "../status/condition.ts";
+import { type Facts, isWanted, leaderOf, quorumOf } from "./facts.ts";
+import type { Place } from "./instances.ts";
+import type { MemberFact } from "./members.ts";
+import { hasFormerClass } from "./storage-move.ts";
+
+export interface Loss {
+  readonly why: string;
+  /**
+   * What is left of its data. `unreachable`: it may come back with its machine. `doomed`: it is
+   * whole, and goes with its pod, because the volume claim is being deleted.
+   */
+  readonly data: "gone" | "unreachable" | "doomed";
+}
+
+/** Null when the member doesn't need a replacement, now or later. */
+export function lossOf(facts: Facts, member: MemberFact): Loss | null {
+  const { place, ordinal, isGhost, isHeard } = member;
+  if (place === null || ordinal === null || !isWanted(facts, ordinal)) return null;
+  if (isGhost) return { why: "its volume was lost", data: "gone" };
+  if (place.standing === "corrupt") return { why: "its data are corrupt", data: "gone" };
+  if (hasUnboundFormerClaim(facts, place)) {
+    return {
+      why: "its volume was lost, and its new claim has a former storage class",
+      data: "gone",
+    };
+  }
+  if (hasOversizedClaim(facts, place)) {
+    return { why: "its volume was lost, and its new claim has a former size", data: "gone" };
+  }
+  const doom = whyDoomed(place);
+  if (doom !== null) return { why: doom, data: "doomed" };
+  // Whoever the leader hears is not lost: perhaps only we cannot reach it.
+  const why = isHeard ? null : whyUnreachable(facts, place);
+  return why === null
+    ? null
+    : { why, data: place.claim?.phase === "Lost" ? "gone" : "unreachable" };
+}
+
+/**
+ * Whether a claim gets no volume and asks for more than new claims do. Kubernetes doesn't let an
+ * unbound claim be changed, so a corrected `spec.storage.size` needs a new one.
+ */
+export function hasOversizedClaim({ statefulSet, now }: Facts, { claim }: Place): boolean {
+  if (claim?.isUnprovisioned !== true || statefulSet === null) return false;
+  const isLarger = (compareQuantities(claim.requested, statefulSet.claimSize) ?? 0) > 0;
+  return isLarger && now - claim.createdAt > STUCK_AFTER_MS;
+}
+
+/** A class that provisions nothing keeps the pod from starting and reporting that it is blank. */
+function hasUnboundFormerClaim({ cluster }: Facts, { claim }: Place): boolean {
+  return (
+    claim?.phase === "Pending" &&
+    claim.requestedClass !== undefined &&
+    hasFormerClass(cluster, claim)
+  );
+}
+
+/**
+ * A deletion can't be taken back, and Kubernetes finishes it when no pod uses the claim any more.
+ * Null: the claim stays.
+ */
+export function whyDoomed({ claim }: Place): string | null {
+  return claim?.isDeleting === true
+    ? `volume claim ${claim.name} was deleted, and its data exists only as long as the pod`
+    : null;
+}
+
+/** The ID of the earlier cluster that left this bound claim behind. Null if there is none. */
+export function foreignClusterOf({ cluster }: Facts, { claim }: Place): string | null {
+  if (claim?.savedStatus === undefined || claim.phase === "Pending") return null;
+  return isFromOtherCluster(claim.savedStatus, cluster) ? claim.savedStatus.clusterId : null;
+}
+
+/** Why the node at this place can't come back by itself; null when it can, or a person must act. */
+export function whyUnreachable({ now }: Facts, { pod, claim, standing }: Place): string | null {
+  if (pod === null || pod.isReady || standing !== "unreachable") return null;
+  if (claim?.phase === "Lost") return "its volume is gone";
+  if (pod.isMachineSilent) return `its Kubernetes node ${pod.nodeName} doesn't report`;
+  const isOverdue = pod.deletingUntil !== null && now > pod.deletingUntil;
+  return isOverdue ? "its pod hangs in Terminating: no kubelet responds" : null;
+}
+
+/** Null when the member isn't missing. */
+export function missingOf(facts: Facts, member: MemberFact): MissingStatus | null {
+  const { cluster, now, spec } = facts;
+  const before = cluster.status?.members?.find(({ nodeId }) => nodeId === member.nodeId)?.missing;
+  // Only with a quorum is a leader ready.
+  if (leaderOf(facts)?.isHealthy !== true) return before ?? null;
+  if (lossOf(facts, member) === null) return null;
+  const seenAt = formatTime(now);
+  if (before === undefined) return { seconds: 0, seenAt };
+  if (before.seconds >= spec.repair.replaceAfterSeconds) return before;
+  const sinceMs = (parseTime(seenAt) ?? now) - (parseTime(before.seenAt) ?? now);
+  if (sinceMs >= 0 && sinceMs < MISSING_STEP_MS) return before;
+  const countedMs = Math.max(0, Math.min(sinceMs, MISSING_STEP_MS_MAX));
+  return { seconds: before.seconds + countedMs / 1000, seenAt };
+}
+
+/** ms since the epoch at which a missing member may be replaced, if it stays missing until then. */
+export function replaceableAt(facts: Facts, member: MemberFact): number {
+  const missing = missingOf(facts, member) ?? { seconds: 0, seenAt: formatTime(facts.now) };
+  const leftMs = (facts.spec.repair.replaceAfterSeconds - missing.seconds) * 1000;
+  return (parseTime(missing.seenAt) ?? facts.now) + leftMs;
+}
+
+/** RFC 3339, oldest first, those of the last 24 h. */
+export function replacementsOf(facts: Facts): readonly string[] {
+  const { cluster, now } = facts;
+  const recent = (cluster.status?.replacements ?? []).filter((text) => {
+    const at = parseTime(text);
+    return at !== null && now - at < REPLACEMENTS_WINDOW_MS;
+  });
+  // A move to another storage class must not use up the replacements that repairs may need.
+  const moved = cluster.status?.storageMove?.remaining ?? [];
+  const repaired = newlyReplaced(facts).filter((name) => !moved.includes(name));
+  return [...recent, ...repaired.map(() => formatTime(now))];
+}
+
+/** Names of wanted members that were replaced and aren't voters again yet. */
+export function replacingOf(facts: Facts): readonly string[] {
+  const { cluster, members } = facts;
+  const names = [...(cluster.status?.replacing ?? []), ...newlyReplaced(facts)];
+  return [...new Set(names)].filter((name) => {
+    const ordinal = ordinalOf(cluster.metadata.name, name);
+    const isBack = members.some((member) => member.name === name && member.isVoter);
+    return ordinal !== null && isWanted(facts, ordinal) && !isBack;
+  });
+}
+
+/**
+ * Voters that have to stay when another one restarts or is given up: a majority of the store.
+ * Members that were replaced count before they are back; nodes that have never been members don't.
+ */
+export function othersNeeded(facts: Facts): number {
+  const size = facts.quorum.voters + replacingOf(facts).length;
+  return size < 3 ? size - 1 : quorumOf(size);
+}
+
+function newlyReplaced(facts: Facts): readonly string[] {
+  const { cluster, leaderView, members } = facts;
+  if (leaderView === null) return [];
+  // Told before the removal; the spec may have been scaled down since. To 0 removes no member.
+  const isReplacing =
+    cluster.spec.replicas === 0 ||
+    conditionOf(cluster.status, "Progressing")?.reason === "Replacing";
+  return (cluster.status?.members ?? [])
+    .filter(({ name, role }) => {
+      const ordinal = ordinalOf(cluster.metadata.name, name);
+      return role !== "learner" && ordinal !== null && (isReplacing || isWanted(facts, ordinal));
+    })
+    .filter((one) => members.every(({ nodeId }) => nodeId !== one.nodeId))
+    .map(({ name }) => name);
+}

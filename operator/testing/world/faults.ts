@@ -1,0 +1,226 @@
+/** What users, machines and disks do to a simulated world. */
+
+import type { BadImage, SimPod } from "./kubernetes.ts";
+import { canLoseData } from "./rules.ts";
+import { STATEFUL_SET, type World } from "./world.ts";
+
+type Fault = (world: World) => void;
+
+type Chances = readonly (readonly [weight: number, name: string, fault: Fault])[];
+
+const faults: Chances = [
+  [
+    4,
+    "scale",
+    (world) => world.editSpec({ replicas: world.random.pick([0, 1, 1, 2, 3, 3, 4, 5, 5]) }),
+  ],
+  [4, "image", (world) => world.editSpec({ image: world.random.pick(["kv:1", "kv:2", "kv:3"]) })],
+  [2, "bad edit", badEdit],
+  [2, "delete claims", deleteClaims],
+  [1, "wrong clock", setClock],
+  [1, "no operator", leaveAlone],
+  [1, "pause", (world) => world.editSpec({ paused: world.random.chance(0.5) })],
+  [
+    1,
+    "pause roll",
+    (world) => world.editSpec({ updatePolicy: { pause: world.random.chance(0.4) } }),
+  ],
+  [4, "delete pod", onPod(deletePod)],
+  [2, "force delete pod", onPod(forceDeletePod)],
+  [3, "kill node", killNode],
+  [4, "start node", startNode],
+  [3, "lose volume", onPod(loseVolume)],
+  [2, "corrupt disk", onPod(corruptDisk)],
+  [2, "scale the StatefulSet", scaleStatefulSet],
+  [1, "delete the StatefulSet, orphaned", orphan],
+  [2, "depose the leader", deposeLeader],
+  [2, "change the writes", changeWrites],
+  [1, "quota", limitPods],
+];
+
+const changesOfUsers: ReadonlySet<string> = new Set([
+  ...["scale", "image", "bad edit", "pause", "pause roll"],
+  ...["scale the StatefulSet", "delete the StatefulSet, orphaned"],
+]);
+
+/** What happens to a cluster without a change of its KVCluster or its StatefulSet. */
+export const accidents: Chances = faults.filter(([, name]) => !changesOfUsers.has(name));
+
+/** All faults, and frequent changes of the storage class. `missing` provisions no volumes. */
+export const faultsWithMoves: Chances = [
+  ...faults,
+  [
+    12,
+    "storage class",
+    (world) => setStorageClass(world, world.random.pick(["standard", "fast", "fast", "missing"])),
+  ],
+];
+
+export function setStorageClass(world: World, name: string | undefined): void {
+  const { storageClassName: _, ...storage } = world.cluster.spec.storage;
+  world.editSpec({
+    storage: name === undefined ? storage : { ...storage, storageClassName: name },
+  });
+}
+
+export function strike(world: World, chances: Chances = faults): void {
+  let at = world.random.below(chances.reduce((sum, [weight]) => sum + weight, 0));
+  for (const [weight, name, fault] of chances) {
+    at -= weight;
+    if (at >= 0) continue;
+    world.log.push(`fault: ${name}`);
+    fault(world);
+    world.remember();
+    return;
+  }
+}
+
+function onPod(fault: (world: World, pod: SimPod) => void): Fault {
+  return (world) => {
+    const { pods } = world.kubernetes;
+    if (pods.length === 0) return;
+    const pod = world.random.pick(pods);
+    world.log.push(`  ${pod.name} ${pod.uid}`);
+    fault(world, pod);
+  };
+}
+
+/** An image that doesn't start, or a pod that fits nowhere, until the next edit corrects it. */
+function badEdit(world: World): void {
+  const { random } = world;
+  const what = random.pick<BadImage>(["broken", "huge", "mute"]);
+  world.editSpec({ image: `${what}:${random.below(3)}` });
+}
+
+/** `kubectl delete pvc`, of one or all: each stays for as long as a pod uses it. */
+export function deleteClaims(world: World): void {
+  const { kubernetes, random } = world;
+  // Before the store is recorded there is nothing in it.
+  if (world.cluster.status?.clusterId === undefined) return;
+  const isOfAll = random.chance(0.3);
+  for (const claim of isOfAll ? kubernetes.claims : [random.pick(kubernetes.claims)]) {
+    const pod = kubernetes.podAt(claim?.ordinal ?? -1);
+    // No operator can keep a pod that the StatefulSet controller is about to delete.
+    const isSurplus = (claim?.ordinal ?? 0) >= (kubernetes.statefulSet?.replicas ?? Infinity);
+    const isProtected =
+      !isSurplus && pod?.deletingUntil === null && kubernetes.isNodeUp(pod.nodeName);
+    if (claim !== undefined && (isProtected || canLoseData(world))) claim.isDeleting = true;
+  }
+}
+
+function setClock(world: World): void {
+  world.clockErrorMs = world.random.pick([0, 3_600_000, -3_600_000]);
+}
+
+/** It is restarted, and its successor comes late. */
+function leaveAlone(world: World): void {
+  for (let ticks = world.random.below(60); ticks > 0; ticks--) world.tick();
+}
+
+/** Whether the pod can go without taking too much data along: its claim may wait for that. */
+function isFree(world: World, pod: SimPod): boolean {
+  return world.kubernetes.claimAt(pod.ordinal)?.isDeleting !== true || isExpendable(world, pod);
+}
+
+function deletePod(world: World, pod: SimPod): void {
+  if (isFree(world, pod)) world.kubernetes.deletePod(pod);
+}
+
+function forceDeletePod(world: World, pod: SimPod): void {
+  if (isFree(world, pod)) world.kubernetes.removePod(pod);
+}
+
+function killNode(world: World): void {
+  const { kubernetes, random, log } = world;
+  const name = random.pick([...kubernetes.nodes.keys()]);
+  log.push(`  ${name}`);
+  const pods = kubernetes.pods.filter(({ nodeName }) => nodeName === name);
+  if (pods.some((pod) => !isFree(world, pod))) return;
+  if (kubernetes.nodes.get(name) === null) kubernetes.nodes.set(name, kubernetes.now);
+}
+
+function startNode({ kubernetes, random }: World): void {
+  kubernetes.nodes.set(random.pick([...kubernetes.nodes.keys()]), null);
+}
+
+/** Of one voter in a minority only: what is lost for a majority is lost. */
+function isExpendable(world: World, pod: SimPod): boolean {
+  const id = world.nodes.diskOf(pod)?.nodeId;
+  const isVoter = world.store.voters().some((voter) => voter.id === id);
+  return !isVoter || canLoseData(world);
+}
+
+function loseVolume(world: World, pod: SimPod): void {
+  if (!isExpendable(world, pod)) return;
+  const { kubernetes } = world;
+  kubernetes.claims = kubernetes.claims.filter(({ ordinal }) => ordinal !== pod.ordinal);
+  kubernetes.removePod(pod);
+}
+
+function corruptDisk(world: World, pod: SimPod): void {
+  const disk = world.nodes.diskOf(pod);
+  if (disk !== null && isExpendable(world, pod)) disk.isCorrupt = true;
+}
+
+function scaleStatefulSet({ kubernetes, random }: World): void {
+  const set = kubernetes.statefulSet;
+  if (set === null || kubernetes.claims.some(({ isDeleting }) => isDeleting)) return;
+  set.replicas = random.below(7);
+  set.generation += 1;
+}
+
+function orphan(world: World): void {
+  world.deleteChild(STATEFUL_SET);
+}
+
+function changeWrites(world: World): void {
+  world.writes = world.random.pick([0, 5, 50, 300]);
+}
+
+function limitPods({ kubernetes, random }: World): void {
+  kubernetes.podsMax = random.pick([2, 3, Number.POSITIVE_INFINITY]);
+}
+
+function deposeLeader({ store, kubernetes, random }: World): void {
+  const live = kubernetes.live();
+  const able = store.voters().filter(({ id }) => store.isUp(id, live));
+  if (store.leader !== null && able.length > 0) store.lead(random.pick(able).id);
+}
+
+/**
+ * `kubectl set image pod/NAME`: the one way to correct a pod that must not be deleted, because its
+ * volume would go with it.
+ */
+export function correctKeptPods({ kubernetes }: World): void {
+  for (const { ordinal, isDeleting } of kubernetes.claims) {
+    const pod = kubernetes.podAt(ordinal);
+    if (isDeleting && pod !== undefined && !pod.isStarted) pod.image = "kv:9";
+  }
+}
+
+/** Accidents stop, and machines are back. */
+export function repairMachines(world: World): void {
+  const { kubernetes } = world;
+  correctKeptPods(world);
+  for (const name of kubernetes.nodes.keys()) kubernetes.nodes.set(name, null);
+  kubernetes.podsMax = Number.POSITIVE_INFINITY;
+  world.writes = 5;
+  world.clockErrorMs = 0;
+}
+
+/** Faults stop: the image works, and nothing is paused. */
+export function heal(world: World, replicas: number): void {
+  const { kubernetes } = world;
+  repairMachines(world);
+  const [only, ...others] = world.store.voters();
+  const isLastCopy =
+    others.length === 0 &&
+    kubernetes.claims.some(({ disk, isDeleting }) => isDeleting && disk?.nodeId === only?.id);
+  world.editSpec({
+    // As the operator advises when the volume of the only voter would go with its pod.
+    replicas: isLastCopy ? 3 : replicas,
+    image: "kv:9",
+    paused: false,
+    updatePolicy: { pause: false },
+  });
+}

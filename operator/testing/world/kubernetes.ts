@@ -1,0 +1,452 @@
+/**
+ * The Kubernetes of a simulated world: a StatefulSet (Parallel, OnDelete) with its controller,
+ * claims that keep to a node, a scheduler, kubelets that die and come back.
+ */
+
+import type { KVCluster } from "../../src/model/index.ts";
+import { claimName } from "../../src/model/names.ts";
+import type {
+  ObservedClaim,
+  ObservedPod,
+  ObservedStatefulSet,
+  RejectedPod,
+} from "../../src/model/observed.ts";
+import type { Random } from "./random.ts";
+import type { Disk, Live } from "./store.ts";
+import { observeAnnotations } from "./volumes.ts";
+
+export interface SimPod {
+  readonly name: string;
+  readonly ordinal: number;
+  readonly uid: string;
+  /** That it was made with: a template's revision. */
+  readonly revision: string;
+  image: string;
+  nodeName: string | null;
+  /** Ticks until the process is up; null: it is not being started. */
+  startsIn: number | null;
+  isUp: boolean;
+  /** Its container runs, or did when the kubelet last reported. */
+  isRunning: boolean;
+  /** Its startup probe succeeded, or had when the kubelet last reported. */
+  isStarted: boolean;
+  isReady: boolean;
+  /** Readiness as the kubelet last reported it. */
+  wasReady: boolean;
+  readySince: number;
+  /** The Service sends clients here: it learns of readiness a tick later. */
+  isInService: boolean;
+  /** ms since the epoch; 0: its node was not asked to drain. */
+  drainingUntil: number;
+  deletingUntil: number | null;
+  problem: string | null;
+  /** What broke after the pod had started. */
+  defect?: BadImage;
+}
+
+/** What a claim has of a storage class, and inherits from its template. */
+export type SimStorageClass = Pick<ObservedClaim, "storageClassName" | "requestedClass">;
+
+export interface SimClaim {
+  readonly name: string;
+  readonly ordinal: number;
+  readonly uid: string;
+  /** A local volume is on this Kubernetes node; null: it follows its pod. */
+  nodeName: string | null;
+  readonly isLocal: boolean;
+  requested: string;
+  /** null: it isn't bound to a volume yet. */
+  capacity: string | null;
+  /** The KVCluster owns it, so it's deleted with the KVCluster. */
+  isOwned: boolean;
+  readonly isForRestore: boolean;
+  readonly generation: number;
+  isSuperseded?: boolean;
+  salvage?: NonNullable<ObservedClaim["salvage"]>;
+  readonly storageClass?: SimStorageClass;
+  /** Only those that the operator patches in. */
+  annotations?: Readonly<Record<string, string>>;
+  /** Its PersistentVolume was deleted. The pod that uses it keeps its mount. */
+  isLost?: boolean;
+  disk: Disk | null;
+  isDeleting: boolean;
+  readonly createdAt: number;
+}
+
+export interface SimStatefulSet {
+  uid: string;
+  replicas: number;
+  image: string;
+  /** Hash of the pod template. */
+  revision: string;
+  readonly claimSize: string;
+  readonly storageClass?: SimStorageClass;
+  restartedAt?: string | null;
+  generation: number;
+  observedGeneration: number;
+}
+
+/** What is wrong with an image, or with the edit that brought it: the first part of its name. */
+export type BadImage =
+  /** Crashes again and again. */
+  | "broken"
+  /** Asks for more memory than any Kubernetes node has. */
+  | "huge"
+  /** Runs and never responds. */
+  | "mute"
+  /** The node works, and a sidecar crashes. */
+  | "sidecar"
+  /** The node works, and a readiness gate stays closed. */
+  | "gated"
+  /** The node waits for its encryption keys forever. */
+  | "keyless"
+  /** The node can't reach its peers. */
+  | "isolated"
+  /** The node works, and neither the operator nor clients can reach it. */
+  | "hidden";
+
+export function isBad(pod: SimPod, what: BadImage): boolean {
+  return pod.image.startsWith(what) || pod.defect === what;
+}
+
+const NAME = "demo";
+const GRACE_MS = 30_000;
+/** A node that is down is noticed, then its pods are evicted. */
+const NOTICED_AFTER_MS = 20_000;
+const EVICTED_AFTER_MS = 60_000;
+
+export class SimKubernetes {
+  statefulSet: SimStatefulSet | null = null;
+  pods: SimPod[] = [];
+  /** Those that the StatefulSet's pods mount. */
+  claims: SimClaim[] = [];
+  /** Of other volume generations. */
+  inactiveClaims: SimClaim[] = [];
+  /** Of the last StatefulSet's claim template. */
+  volumeGeneration = 1;
+  /** Kubernetes node → when it went down; null: it is up. */
+  readonly nodes: Map<string, number | null> = new Map();
+  /** Pods from this ordinal on find no Kubernetes node. */
+  noRoomFrom = 100;
+  /** False: new claims stay unbound. */
+  isProvisioning = true;
+  now: number = Date.UTC(2026, 0, 1);
+  /** Storage classes that provision no volumes. */
+  readonly brokenClasses: Set<string> = new Set(["missing"]);
+  /** A quota: no pod is created beyond so many. */
+  podsMax: number = Number.POSITIVE_INFINITY;
+  /** The StatefulSet has had too many: none tells why a pod is rejected. */
+  areEventsDropped = false;
+  readonly #rejectedSince = new Map<number, number>();
+  readonly #random: Random;
+  #uids = 0;
+
+  constructor(random: Random) {
+    this.#random = random;
+    for (let i = 0; i < 6; i++) this.nodes.set(`node-${i}`, null);
+  }
+
+  newUid(): string {
+    this.#uids += 1;
+    return `uid-${this.#uids}`;
+  }
+
+  podAt(ordinal: number): SimPod | undefined {
+    return this.pods.find((pod) => pod.ordinal === ordinal);
+  }
+
+  claimAt(ordinal: number): SimClaim | undefined {
+    return this.claims.find((claim) => claim.ordinal === ordinal);
+  }
+
+  isNodeUp(name: string | null): boolean {
+    return name !== null && this.nodes.get(name) === null;
+  }
+
+  /** Processes that are up, with their disks. */
+  live(): readonly Live[] {
+    return this.pods
+      .filter(({ isUp, nodeName }) => isUp && this.isNodeUp(nodeName))
+      .filter((pod) => !isBad(pod, "keyless") && !isBad(pod, "isolated"))
+      .map((pod) => ({ pod: pod.name, disk: this.claimAt(pod.ordinal)?.disk ?? null }));
+  }
+
+  /** @param isReady what a node's readiness probe responses */
+  tick(ms: number, isReady: (pod: SimPod) => boolean): void {
+    this.now += ms;
+    this.#control();
+    for (const pod of [...this.pods]) this.#runPod(pod, isReady);
+    // Only pods that are on a Kubernetes node protect a claim that is being deleted.
+    this.claims = this.claims.filter(
+      ({ isDeleting, ordinal }) => !isDeleting || (this.podAt(ordinal)?.nodeName ?? null) !== null,
+    );
+  }
+
+  #control(): void {
+    const set = this.statefulSet;
+    if (set === null) return;
+    set.observedGeneration = set.generation;
+    for (const pod of this.pods) {
+      if (pod.ordinal >= set.replicas) this.deletePod(pod);
+    }
+    for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
+      const pod = this.podAt(ordinal);
+      if (pod !== undefined) {
+        if (pod.nodeName === null && this.claimAt(ordinal) === undefined) {
+          this.#createClaim(ordinal, set);
+        }
+        continue;
+      }
+      // The StatefulSet controller does not use a claim that is going.
+      if (this.claimAt(ordinal)?.isDeleting === true) continue;
+      if (this.claimAt(ordinal) === undefined) this.#createClaim(ordinal, set);
+      if (this.pods.length >= this.podsMax) {
+        if (!this.#rejectedSince.has(ordinal)) this.#rejectedSince.set(ordinal, this.now);
+        continue;
+      }
+      this.#rejectedSince.delete(ordinal);
+      this.#createPod(ordinal, set);
+    }
+  }
+
+  #createClaim(ordinal: number, { claimSize, storageClass = {} }: SimStatefulSet): void {
+    const isLocal = this.#random.chance(0.5);
+    this.claims.push({ ...this.#newClaim(ordinal, claimSize), isLocal, storageClass });
+  }
+
+  /** Creates the first claim before the StatefulSet does, to restore a backup into it. */
+  createRestoreClaim(size: string): void {
+    const claim = this.#newClaim(0, size);
+    this.claims.push({ ...claim, capacity: size, isOwned: true, isForRestore: true });
+  }
+
+  createSalvageClaim(
+    size: string,
+    target: { generation: number; subject: string; storageClass: SimStorageClass },
+  ): void {
+    const claim = this.#newClaim(0, size, target.generation);
+    const salvage = { subject: target.subject, recovered: null };
+    const { storageClass } = target;
+    const capacity = this.brokenClasses.has(storageClass.storageClassName ?? "") ? null : size;
+    this.inactiveClaims.push({ ...claim, capacity, salvage, storageClass });
+  }
+
+  useGeneration(generation: number): void {
+    const all = [...this.claims, ...this.inactiveClaims];
+    this.volumeGeneration = generation;
+    this.claims = all.filter((claim) => claim.generation === generation);
+    this.inactiveClaims = all.filter((claim) => claim.generation !== generation);
+  }
+
+  #newClaim(ordinal: number, requested: string, generation = this.volumeGeneration): SimClaim {
+    return {
+      name: claimName(NAME, ordinal, generation),
+      generation,
+      ordinal,
+      uid: this.newUid(),
+      nodeName: null,
+      isLocal: false,
+      requested,
+      capacity: null,
+      isOwned: false,
+      isForRestore: false,
+      disk: null,
+      isDeleting: false,
+      createdAt: this.now,
+    };
+  }
+
+  #createPod(ordinal: number, { image, revision }: SimStatefulSet): void {
+    this.pods.push({
+      name: `${NAME}-${ordinal}`,
+      ordinal,
+      uid: this.newUid(),
+      revision,
+      image,
+      nodeName: null,
+      startsIn: null,
+      isUp: false,
+      isRunning: false,
+      isStarted: false,
+      isReady: false,
+      wasReady: false,
+      readySince: this.now,
+      isInService: false,
+      drainingUntil: 0,
+      deletingUntil: null,
+      problem: null,
+    });
+  }
+
+  #runPod(pod: SimPod, isReady: (pod: SimPod) => boolean): void {
+    pod.isInService = pod.isReady && pod.deletingUntil === null;
+    if (pod.deletingUntil !== null && (pod.nodeName === null || this.isNodeUp(pod.nodeName))) {
+      // A kubelet takes a tick or two to stop a pod.
+      if (this.#random.chance(0.6)) this.removePod(pod);
+      return;
+    }
+    if (pod.nodeName === null) this.#schedule(pod);
+    const downSince = pod.nodeName === null ? null : (this.nodes.get(pod.nodeName) ?? null);
+    if (downSince !== null) {
+      this.#missPod(pod, downSince);
+      return;
+    }
+    this.#startPod(pod);
+    pod.isStarted = pod.isUp;
+    const isCrashing = pod.isUp && isBad(pod, "sidecar");
+    if (pod.isUp) pod.problem = isCrashing ? "CrashLoopBackOff: exit code 1 (container log)" : null;
+    const areOthersReady = !isCrashing && !isBad(pod, "gated");
+    pod.wasReady = pod.isUp && this.now >= pod.drainingUntil && isReady(pod) && areOthersReady;
+    this.#setReady(pod, pod.wasReady);
+  }
+
+  #schedule(pod: SimPod): void {
+    const claim = this.claimAt(pod.ordinal);
+    if (claim === undefined || claim.isDeleting) return;
+    if (claim.capacity === null && !this.isProvisioning) {
+      pod.problem = "Unschedulable: pod has unbound immediate PersistentVolumeClaims";
+      return;
+    }
+    if (isBad(pod, "huge") || pod.ordinal >= this.noRoomFrom) {
+      pod.problem = "Unschedulable: 0/6 nodes are available: 6 Insufficient memory";
+      return;
+    }
+    if (
+      claim.capacity === null &&
+      this.brokenClasses.has(claim.storageClass?.storageClassName ?? "")
+    ) {
+      pod.problem = "Unschedulable: pod has unbound immediate PersistentVolumeClaims";
+      return;
+    }
+    const up = [...this.nodes].filter(([, since]) => since === null).map(([name]) => name);
+    const able = claim.nodeName === null ? up : up.filter((name) => name === claim.nodeName);
+    if (able.length === 0) {
+      pod.problem = "Unschedulable: no node has the volume";
+      return;
+    }
+    pod.problem = null;
+    pod.nodeName = this.#emptiest(able);
+    claim.capacity ??= claim.requested;
+    if (claim.isLocal) claim.nodeName = pod.nodeName;
+    pod.startsIn = 1 + this.#random.below(3);
+  }
+
+  /** Pods are spread. */
+  #emptiest(nodes: readonly string[]): string {
+    const podsOn = (name: string): number =>
+      this.pods.filter(({ nodeName }) => nodeName === name).length;
+    const fewest = Math.min(...nodes.map(podsOn));
+    return this.#random.pick(nodes.filter((name) => podsOn(name) === fewest));
+  }
+
+  #missPod(pod: SimPod, since: number): void {
+    pod.isUp = false;
+    pod.startsIn = 1;
+    if (this.now - since >= NOTICED_AFTER_MS) this.#setReady(pod, false);
+    if (this.now - since >= EVICTED_AFTER_MS) this.deletePod(pod);
+  }
+
+  #startPod(pod: SimPod): void {
+    if (pod.isUp || pod.nodeName === null) return;
+    if (isBad(pod, "broken") || isBad(pod, "mute")) {
+      pod.isRunning = true;
+      pod.problem = isBad(pod, "broken") ? "CrashLoopBackOff: exit code 1" : null;
+      return;
+    }
+    pod.startsIn = (pod.startsIn ?? 1) - 1;
+    if (pod.startsIn > 0) return;
+    pod.isUp = true;
+    pod.isRunning = true;
+  }
+
+  #setReady(pod: SimPod, isReady: boolean): void {
+    if (pod.isReady === isReady) return;
+    pod.isReady = isReady;
+    pod.readySince = this.now;
+  }
+
+  deletePod(pod: SimPod): void {
+    pod.deletingUntil ??= this.now + GRACE_MS;
+  }
+
+  removePod(pod: SimPod): void {
+    this.pods = this.pods.filter((one) => one !== pod);
+  }
+
+  observedPods(): readonly ObservedPod[] {
+    return this.pods
+      .map(
+        (pod): ObservedPod => ({
+          name: pod.name,
+          ordinal: pod.ordinal,
+          uid: pod.uid,
+          revision: pod.revision,
+          ip: pod.nodeName === null ? null : `ip-${pod.uid}`,
+          nodeName: pod.nodeName,
+          phase: pod.isRunning ? "Running" : "Pending",
+          isReady: pod.isReady,
+          readySince: pod.readySince,
+          deletingUntil: pod.deletingUntil,
+          restarts: 0,
+          isStarted: pod.isStarted,
+          isMachineSilent: pod.wasReady && !pod.isReady,
+          problem: pod.problem,
+          ...(pod.isStarted && pod.problem !== null ? { isSidecarProblem: true } : {}),
+          image: pod.image,
+        }),
+      )
+      .sort((a, b) => a.ordinal - b.ordinal);
+  }
+
+  rejectedPods(): readonly RejectedPod[] {
+    return [...this.#rejectedSince]
+      .filter(([ordinal]) => ordinal < (this.statefulSet?.replicas ?? 0))
+      .map(([ordinal, since]) => {
+        const name = `${NAME}-${ordinal}`;
+        const why = `pods "${name}" is forbidden: exceeded quota: pods, requested: pods=1`;
+        return { name, why: this.areEventsDropped ? null : why, since };
+      });
+  }
+
+  observedClaims(cluster: KVCluster | null): readonly ObservedClaim[] {
+    return [...this.claims, ...this.inactiveClaims]
+      .map(
+        (claim): ObservedClaim => ({
+          name: claim.name,
+          ordinal: claim.ordinal,
+          uid: claim.uid,
+          phase: claim.isLost === true ? "Lost" : claim.capacity === null ? "Pending" : "Bound",
+          ...(claim.capacity === null ? { isUnprovisioned: true } : {}),
+          requested: claim.requested,
+          capacity: claim.capacity,
+          ...claim.storageClass,
+          isDeleting: claim.isDeleting,
+          isOwned: claim.isOwned,
+          isForRestore: claim.isForRestore,
+          generation: claim.generation,
+          isSuperseded: claim.isSuperseded === true,
+          ...(claim.salvage === undefined ? {} : { salvage: claim.salvage }),
+          createdAt: claim.createdAt,
+          ...(cluster === null ? {} : observeAnnotations(cluster, claim)),
+        }),
+      )
+      .sort((a, b) => a.ordinal - b.ordinal);
+  }
+
+  observedStatefulSet(): ObservedStatefulSet | null {
+    const set = this.statefulSet;
+    if (set === null) return null;
+    const { revision, restartedAt, storageClass, ...observed } = set;
+    const updateRevision = set.observedGeneration === set.generation ? revision : null;
+    return {
+      ...observed,
+      volumeGeneration: this.volumeGeneration,
+      ...(storageClass?.requestedClass === undefined
+        ? {}
+        : { requestedClass: storageClass.requestedClass }),
+      ...(restartedAt == null ? {} : { restartedAt }),
+      updateRevision,
+      isDeleting: false,
+    };
+  }
+}

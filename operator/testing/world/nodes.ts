@@ -1,0 +1,205 @@
+/**
+ * The KVCluster nodes of a simulated world: what they report, and what they do when the operator
+ * calls them. Calls that would harm the store throw a `Violation`.
+ */
+import assert from "node:assert/strict";
+import type { NodeView, ObservedPod } from "../../src/model/observed.ts";
+import type { StoreAction } from "../../src/model/plan/action.ts";
+import { isBad, type SimClaim, type SimPod } from "./kubernetes.ts";
+import { checkMove, checkReplacement, checkScaleDown, isToMove, Violation } from "./rules.ts";
+import { type Disk, quorumOf } from "./store.ts";
+import type { World } from "./world.ts";
+
+const CAUGHT_UP = 100;
+const DRAIN_MS = 30_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+export class SimNodes {
+  /** They don't accept its token, so it learns nothing but their readiness. */
+  rejectsOperator = false;
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  diskOf(pod: SimPod): Disk | null {
+    return this.#world.kubernetes.claimAt(pod.ordinal)?.disk ?? null;
+  }
+
+  /** Its readiness probe: it serves linearizable reads. */
+  isServing(pod: SimPod): boolean {
+    const disk = this.diskOf(pod);
+    const { store } = this.#world;
+    if (disk === null || disk.isCorrupt || disk.clusterId !== store.clusterId) return false;
+    if (isBad(pod, "keyless") || isBad(pod, "isolated")) return false;
+    const isMember = store.members.some(({ id }) => id === disk.nodeId);
+    return isMember && store.leader !== null && store.commitIndex - disk.matchIndex <= CAUGHT_UP;
+  }
+
+  /** @param mute how likely a node's response is lost */
+  survey(pods: readonly ObservedPod[], mute: number): readonly NodeView[] {
+    return pods
+      .filter(({ ip }) => ip !== null)
+      .map(({ name, uid }): NodeView => {
+        const pod = this.#world.kubernetes.pods.find((one) => one.uid === uid);
+        const isUp = pod?.isUp === true && this.#world.kubernetes.isNodeUp(pod.nodeName);
+        if (!isUp || isBad(pod, "hidden") || this.#world.random.chance(mute)) {
+          return { pod: name, type: "unreachable", why: "timeout" };
+        }
+        const view = this.#respond(pod);
+        return this.rejectsOperator && view.type === "responded" ? { ...view, status: null } : view;
+      });
+  }
+
+  #respond(pod: SimPod): NodeView {
+    const disk = this.diskOf(pod);
+    const base = { pod: pod.name, type: "responded", version: pod.image, reasons: [] } as const;
+    const silent = { isReady: false, status: null };
+    if (isBad(pod, "keyless")) return { ...base, ...silent, phase: "starting" };
+    if (disk === null) return { ...base, ...silent, phase: "blank" };
+    if (disk.isCorrupt) return { ...base, ...silent, phase: "corrupt" };
+    if (disk.isRemoved) return { ...base, ...silent, phase: "removed" };
+    const known = this.#world.store.statusOf(pod.name, disk, this.#world.kubernetes.live());
+    const status = isBad(pod, "isolated") ? { ...known, leader: null } : known;
+    const isGoing = pod.deletingUntil !== null || this.#world.now < pod.drainingUntil;
+    const isReady = !isGoing && this.isServing(pod);
+    const alarms =
+      disk.alarm == null ? {} : { alarms: [{ code: disk.alarm, message: disk.alarm }] };
+    return { ...base, ...alarms, phase: isGoing ? "draining" : "serving", isReady, status };
+  }
+
+  /**
+   * Never two voters down by our hand: whoever else votes must be up, staying and caught up. For a
+   * pod that clients can't use anyway, a majority of such voters is enough.
+   */
+  checkRestart(pod: SimPod): void {
+    const live = this.#world.kubernetes.live();
+    const disk = this.diskOf(pod);
+    const voter = this.#world.store.voters().find(({ id }) => id === disk?.nodeId);
+    if (voter === undefined || disk === null || !this.#world.store.isUp(voter.id, live)) return;
+    if (!this.isServing(pod) && !pod.isUp) return;
+    // There is no quorum to lose, and a restart may be what brings one back.
+    if (!this.#world.store.hasQuorum(this.#world.store.members, live) && !pod.isReady) return;
+    this.#world.restartsByUs += 1;
+    const others = this.#world.store.voters().length - 1;
+    const { replicas } = this.#world.cluster.spec;
+    const needed = Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1);
+    // The operator can't add voters through a node that it can't reach.
+    if (others < needed && !isBad(pod, "hidden")) {
+      throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
+    }
+    const away = this.#world.store.voters().filter((other) => {
+      const podOfOther = this.#world.kubernetes.pods.find(({ name }) => name === other.name);
+      const isFine =
+        podOfOther?.deletingUntil === null &&
+        this.#world.store.isUp(other.id, live) &&
+        this.isServing(podOfOther);
+      return other.id !== voter.id && !isFine;
+    });
+    const isUsable = pod.isReady && this.isServing(pod) && !isBad(pod, "hidden");
+    const keepsQuorum = others - away.length >= quorumOf(others + 1);
+    if (away.length === 0 || (!isUsable && keepsQuorum)) return;
+    throw new Violation(`${pod.name} is restarted while ${away[0]?.name} is away`);
+  }
+
+  execute(action: StoreAction): void {
+    const { store, kubernetes } = this.#world;
+    switch (action.type) {
+      case "bootstrap":
+        this.#bootstrap(action.pod);
+        break;
+      case "addMember":
+        this.#addMember(action.pod);
+        break;
+      case "removeMember":
+        this.#removeMember(action);
+        break;
+      case "transferLeadership": {
+        const target = store.voters().find(({ name }) => name === action.to);
+        assert.ok(target && store.isUp(target.id, kubernetes.live()), "the target is away");
+        store.lead(target.id);
+        break;
+      }
+      case "drainNode":
+        this.#drainNode(action.pod);
+        break;
+      case "updateAddresses":
+        throw new Violation("no address is wrong");
+    }
+  }
+
+  #drainNode(name: string): void {
+    const pod = this.#world.kubernetes.pods.find((one) => one.name === name);
+    assert.ok(pod?.isUp && this.#world.kubernetes.isNodeUp(pod.nodeName), "the node is away");
+    pod.drainingUntil = this.#world.now + DRAIN_MS;
+  }
+
+  #checkClaim({ isDeleting, ordinal }: SimClaim): void {
+    if (isDeleting) throw new Violation(`member ${ordinal} is to stand on a claim that is going`);
+  }
+
+  #bootstrap(name: string): void {
+    if (this.#world.store.bootstraps > 0) throw new Violation("the store is bootstrapped twice");
+    const pod = this.#world.kubernetes.pods.find((one) => one.name === name);
+    const claim = pod && this.#world.kubernetes.claimAt(pod.ordinal);
+    assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
+    this.#checkClaim(claim);
+    claim.disk = this.#world.store.bootstrap(name);
+  }
+
+  #addMember(name: string): void {
+    const { store, kubernetes } = this.#world;
+    const pod = kubernetes.pods.find((one) => one.name === name);
+    const claim = pod && kubernetes.claimAt(pod.ordinal);
+    assert.ok(store.leader !== null, "no leader");
+    assert.ok(
+      store.members.every((member) => member.name !== name),
+      "a namesake",
+    );
+    assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
+    this.#checkClaim(claim);
+    const id = store.addLearner(name);
+    // Stopped in between: a learner that nobody is.
+    if (this.#world.random.chance(0.1)) throw new Error("the join was lost");
+    claim.disk = store.newDisk(id);
+  }
+
+  #removeMember({
+    nodeId: id,
+    isReplacement,
+    why,
+  }: Extract<StoreAction, { type: "removeMember" }>): void {
+    const { store, kubernetes } = this.#world;
+    const member = store.members.find((one) => one.id === id);
+    assert.ok(member, "no such member");
+    const rest = store.members.filter((one) => one.id !== id);
+    if (!store.hasQuorum(rest, kubernetes.live())) {
+      throw new Violation(`without ${member.name} (${id}) no majority of the rest is up`);
+    }
+    if (store.leader === id) throw new Violation(`the leader ${member.name} is removed`);
+    const pod = kubernetes.pods.find(({ name }) => name === member.name);
+    const { spec } = this.#world.cluster;
+    const isMisplaced = isToMove(this.#world, member, spec);
+    if (isReplacement && isMisplaced && why.startsWith("moving"))
+      checkMove(this.#world, member, spec);
+    else if (isReplacement)
+      checkReplacement(this.#world, member, this.#world.cluster.spec.replicas);
+    else checkScaleDown(this.#world, member);
+    // A wrong clock can cost clients a few errors, but never data.
+    const isInService = pod?.isInService === true && this.#world.clockErrorMs === 0;
+    if (isInService && this.isServing(pod)) {
+      throw new Violation(`${member.name} is removed while the Service sends clients to it`);
+    }
+    store.remove(id, isReplacement);
+    if (!isReplacement || isMisplaced) return;
+    store.replacements.push(this.#world.now);
+    // By the operator's clock, which may have been wrong by an hour either way.
+    const recent = store.replacements.filter(
+      (at) => this.#world.now - at < DAY_MS - 2 * HOUR_MS,
+    ).length;
+    const limit = this.#world.cluster.spec.repair.replacementsPerDayMax;
+    if (recent > limit) throw new Violation(`${recent} replacements within a day`);
+  }
+}

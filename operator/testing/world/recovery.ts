@@ -1,0 +1,208 @@
+/** KVRestores in a simulated world, with the pods and the claim of their recovery. */
+import { at, recordsOf } from "../../src/kube/client/decode-json.ts";
+import {
+  generationOfTemplate,
+  INTENT_ANNOTATION,
+  type KubeAction,
+  type KubeObject,
+  type KVRestore,
+  type ObservedRecoveryPod,
+  type RecoveryOutcome,
+  SUBJECT_ANNOTATION,
+} from "../../src/model/index.ts";
+import { SimKubeError } from "./error.ts";
+import type { SimClaim } from "./kubernetes.ts";
+import { Violation } from "./rules.ts";
+import type { Disk } from "./store.ts";
+import { storageClassOf } from "./volumes.ts";
+import type { World } from "./world.ts";
+
+type RecoveryAction = Extract<
+  KubeAction,
+  { readonly type: "writeRestoreStatus" | "commitRecovery" | "supersedeClaim" }
+>;
+
+interface SimRecoveryPod extends ObservedRecoveryPod {
+  /** Names of the claims that it mounts. Without a target, it only inspects. */
+  readonly source: string;
+  readonly target: string | null;
+  readonly endsAt: number;
+  outcome: RecoveryOutcome;
+}
+
+const RUNS_MS = 10_000;
+
+export class SimRecovery {
+  restores: KVRestore[] = [];
+  pods: SimRecoveryPod[] = [];
+  commits = 0;
+  /** Names of claims whose logs are damaged in a way that only a replay finds. */
+  readonly unreplayable: Set<string> = new Set();
+  readonly #world: World;
+  #versions = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The user creates a KVRestore, by default for the current cluster ID. */
+  request(name = "recovery", salvage: Partial<KVRestore["spec"]["salvage"]> = {}): void {
+    const { cluster, kubernetes } = this.#world;
+    const clusterId = cluster.status?.clusterId ?? "";
+    this.#save({
+      metadata: { ...cluster.metadata, name, uid: kubernetes.newUid(), generation: 1 },
+      spec: { cluster: "demo", salvage: { clusterId, skipMembers: [], ...salvage } },
+    });
+  }
+
+  get(name = "recovery"): KVRestore {
+    const restore = this.restores.find(({ metadata }) => metadata.name === name);
+    if (restore === undefined) throw new SimKubeError("notFound", `KVRestore ${name}`);
+    return restore;
+  }
+
+  skip(skipMembers: readonly string[]): void {
+    const { spec, ...restore } = this.get();
+    this.#save({ ...restore, spec: { ...spec, salvage: { ...spec.salvage, skipMembers } } });
+  }
+
+  /** The user deletes the KVRestores, and the garbage collector what they own. */
+  cancel(): void {
+    const { kubernetes } = this.#world;
+    this.restores = [];
+    kubernetes.inactiveClaims = kubernetes.inactiveClaims.filter(
+      ({ salvage }) => salvage?.recovered !== null,
+    );
+  }
+
+  #save(restore: KVRestore): void {
+    this.#versions += 1;
+    const metadata = { ...restore.metadata, resourceVersion: String(this.#versions) };
+    const saved = { ...restore, metadata };
+    const index = this.restores.findIndex((one) => one.metadata.name === metadata.name);
+    this.restores = index < 0 ? [...this.restores, saved] : this.restores.with(index, saved);
+  }
+
+  /** @returns false if the object isn't a recovery's */
+  apply(object: KubeObject): boolean {
+    const { kind, metadata, spec } = object;
+    const { name, annotations = {} } = metadata;
+    const subject = annotations[SUBJECT_ANNOTATION];
+    if (subject === undefined) return false;
+    const { kubernetes, now } = this.#world;
+    if (kubernetes.pods.length > 0) throw new Violation(`${name} is created while nodes run`);
+    if (kind === "PersistentVolumeClaim") {
+      const generation = generationOfTemplate(name.split("-")[0] ?? "") ?? 1;
+      const size = String(at(spec, "resources", "requests", "storage"));
+      kubernetes.createSalvageClaim(size, {
+        generation,
+        subject,
+        storageClass: storageClassOf(object),
+      });
+      return true;
+    }
+    const claimOf = (isSource: boolean): string | null =>
+      recordsOf(at(spec, "volumes"))
+        .filter((volume) => (volume["name"] === "backup") === isSource)
+        .map((volume) => at(volume, "persistentVolumeClaim", "claimName"))
+        .find((claim) => typeof claim === "string") ?? null;
+    this.pods.push({
+      ...{ name, subject, uid: kubernetes.newUid(), isLeaving: false, deletingUntil: null },
+      intent: annotations[INTENT_ANNOTATION] ?? null,
+      ...{ source: claimOf(true) ?? "", target: claimOf(false) },
+      endsAt: now + RUNS_MS,
+      outcome: { type: "running", problem: null },
+    });
+    return true;
+  }
+
+  /** @returns false if the pod isn't a recovery's */
+  deletePod(uid: string, force: boolean): boolean {
+    const pod = this.pods.find((one) => one.uid === uid);
+    if (force || pod?.isLeaving === false) this.pods = this.pods.filter((one) => one !== pod);
+    return pod !== undefined;
+  }
+
+  /** The machines of its pods die. The pods are evicted, and no kubelet confirms it. */
+  loseMachines(): void {
+    const deletingUntil = this.#world.now + RUNS_MS;
+    this.pods = this.pods.map((pod) => ({ ...pod, isLeaving: true, deletingUntil }));
+  }
+
+  execute(action: RecoveryAction): void {
+    if (action.type === "writeRestoreStatus") {
+      const restore = this.get(action.name);
+      if (restore.metadata.resourceVersion !== action.resourceVersion) {
+        throw new SimKubeError("conflict", "the object has been modified");
+      }
+      this.#save({ ...restore, status: action.status });
+      return;
+    }
+    const claim = this.#claim(action.claim);
+    if (claim?.uid !== action.uid) throw new SimKubeError("conflict", "the claim was deleted");
+    if (action.type === "supersedeClaim") {
+      Object.assign(claim, { isSuperseded: true, isOwned: false });
+      return;
+    }
+    this.#checkCommit(claim);
+    claim.salvage = { subject: claim.salvage?.subject ?? "", recovered: action.recovered };
+    this.commits += 1;
+  }
+
+  /** No node runs, and no volume that could be read has a longer log than the new one. */
+  #checkCommit({ disk }: SimClaim): void {
+    const { kubernetes, store } = this.#world;
+    if (kubernetes.pods.length > 0) throw new Violation("a recovery commits while nodes run");
+    if (disk === null) throw new Violation("a recovery commits a blank volume");
+    const running = this.restores.filter(({ status }) => status?.phase === "Running");
+    if (running.length === 0) throw new Violation("a recovery commits without a KVRestore");
+    const skipped = running.flatMap(({ spec }) => spec.salvage.skipMembers);
+    const better = kubernetes.claims
+      .filter(({ ordinal }) => !skipped.includes(`demo-${ordinal}`))
+      .filter((claim) => claim.disk?.clusterId === store.clusterId && !claim.disk.isCorrupt)
+      .find((claim) => (claim.disk?.matchIndex ?? 0) > disk.matchIndex);
+    if (better !== undefined) throw new Violation(`the recovery loses entries of ${better.name}`);
+    store.continueFrom(disk);
+  }
+
+  #claim(name: string | null): SimClaim | undefined {
+    const { claims, inactiveClaims } = this.#world.kubernetes;
+    return [...claims, ...inactiveClaims].find((claim) => claim.name === name);
+  }
+
+  tick(): void {
+    const { kubernetes, now } = this.#world;
+    for (const pod of this.pods.filter(({ outcome }) => outcome.type === "running")) {
+      const source = this.#claim(pod.source);
+      if (source === undefined || (source.nodeName && !kubernetes.isNodeUp(source.nodeName))) {
+        pod.outcome = { type: "running", problem: "Unschedulable: no node has the volume" };
+      } else if (this.#claim(pod.target)?.capacity === null) {
+        pod.outcome = { type: "running", problem: "Unschedulable: it has an unbound claim" };
+      } else if (now >= pod.endsAt) {
+        pod.outcome =
+          pod.target === null ? inspect(source.disk) : this.#salvage(source, pod.target);
+      }
+    }
+  }
+
+  /** As the program with `--if-blank`: data that is there stays. */
+  #salvage({ name, disk }: SimClaim, targetName: string): RecoveryOutcome {
+    const target = this.#claim(targetName);
+    if (target === undefined || disk === null) return { type: "failed", why: "it has no volume" };
+    if (this.unreplayable.has(name)) return { type: "failed", why: "the log is damaged" };
+    target.disk ??= this.#world.store.salvage(disk, target.uid);
+    return { type: "restored", clusterId: target.disk.clusterId, keys: 1, revision: 1 };
+  }
+
+  observePods(): readonly ObservedRecoveryPod[] {
+    return this.pods.map(({ source: _source, target: _target, endsAt: _endsAt, ...pod }) => pod);
+  }
+}
+
+function inspect(disk: Disk | null): RecoveryOutcome {
+  const type = "inspected";
+  if (disk === null) return { type, contents: { state: "blank" } };
+  if (disk.isCorrupt) return { type, contents: { state: "damaged", reason: "it is corrupt" } };
+  const { clusterId, matchIndex: lastIndex } = disk;
+  return { type, contents: { state: "member", clusterId, lastTerm: 1, lastIndex } };
+}

@@ -1,0 +1,101 @@
+/**
+ * What an operator must never do to the data of a simulated world, whatever people and machines do:
+ * remove the last majority of it, or replace a member for what a new volume can't fix.
+ */
+import type { KVClusterSpec } from "../../src/model/index.ts";
+import type { SimKubernetes, SimPod } from "./kubernetes.ts";
+import { type Disk, quorumOf, type SimMember, type SimStore } from "./store.ts";
+
+/** A rule of the planner was broken: never caught by the simulated operator. */
+export class Violation extends Error {}
+
+export interface Scene {
+  readonly store: SimStore;
+  readonly kubernetes: SimKubernetes;
+}
+
+function diskOf({ kubernetes }: Scene, { id }: SimMember): Disk | null {
+  return kubernetes.claims.find(({ disk }) => disk?.nodeId === id)?.disk ?? null;
+}
+
+/** Its data exists. A claim that is being deleted still has it, for as long as a pod uses it. */
+function isIntact(scene: Scene, member: SimMember): boolean {
+  return diskOf(scene, member)?.isCorrupt === false;
+}
+
+/** Faults never take a majority of the data, so whoever did was the operator. */
+export function checkData(scene: Scene): void {
+  const voters = scene.store.voters();
+  const intact = voters.filter((voter) => isIntact(scene, voter));
+  if (voters.length === 0 || intact.length >= quorumOf(voters.length)) return;
+  const names = voters.map(({ name }) => name).join(", ");
+  throw new Violation(`${intact.length} of ${voters.length} voters (${names}) have their data`);
+}
+
+/** Its data exists, whatever becomes of its pod. */
+function isLasting({ kubernetes }: Scene, { id }: SimMember): boolean {
+  return kubernetes.claims.some(
+    ({ disk, isDeleting }) => !isDeleting && disk?.nodeId === id && !disk.isCorrupt,
+  );
+}
+
+/** Whether one more voter may lose its data for good without losing the store. */
+export function canLoseData(scene: Scene): boolean {
+  const voters = scene.store.voters();
+  const lasting = voters.filter((voter) => isLasting(scene, voter));
+  return lasting.length - 1 >= quorumOf(voters.length);
+}
+
+/** @throws Violation if a scale-down leaves a store that loses its data with its pods */
+export function checkScaleDown(scene: Scene, member: SimMember): void {
+  if (member.role === "learner" || !isLasting(scene, member)) return;
+  const rest = scene.store.voters().filter(({ id }) => id !== member.id);
+  const lasting = rest.filter((voter) => isLasting(scene, voter));
+  if (lasting.length >= quorumOf(rest.length)) return;
+  throw new Violation(`${member.name} has data, and ${lasting.length} others would keep theirs`);
+}
+
+/** @throws Violation unless the member's volume or machine is lost, corrupt or unreachable */
+export function checkReplacement(scene: Scene, member: SimMember, replicas: number): void {
+  const { kubernetes, store } = scene;
+  if (!isIntact(scene, member)) return;
+  const claim = kubernetes.claims.find(({ disk }) => disk?.nodeId === member.id);
+  const pod = kubernetes.pods.find(({ name }) => name === member.name);
+  if (claim?.isDeleting !== true && !isOnLostMachine(kubernetes, pod)) {
+    throw new Violation(`${member.name} is replaced, and its volume and machine are fine`);
+  }
+  if (member.role === "learner") return;
+  const rest = store.voters().filter((one) => one.id !== member.id && isIntact(scene, one));
+  if (rest.length >= store.othersNeeded(replicas)) return;
+  throw new Violation(`${member.name} has data, and only ${rest.length} others would have it`);
+}
+
+/** Whether the spec names a storage class that the member's claim neither has nor asked for. */
+export function isToMove({ kubernetes }: Scene, member: SimMember, spec: KVClusterSpec): boolean {
+  const wanted = spec.storage.storageClassName;
+  const claim = kubernetes.claims.find(({ ordinal }) => member.name === `demo-${ordinal}`);
+  if (wanted === undefined || claim === undefined) return false;
+  return !Object.values(claim.storageClass ?? {}).includes(wanted);
+}
+
+/**
+ * @throws Violation if moving a voter leaves fewer than `spec.replicas` copies, or if no member
+ *   has proven that the new class works
+ */
+export function checkMove(scene: Scene, member: SimMember, spec: KVClusterSpec): void {
+  const rest = scene.store.voters().filter((one) => one.id !== member.id && isLasting(scene, one));
+  if (rest.length < spec.replicas) {
+    throw new Violation(`${member.name} moves, and only ${rest.length} others have the data`);
+  }
+  const isExtra = member.name === `demo-${spec.replicas}`;
+  if (isExtra || rest.some((one) => !isToMove(scene, one, spec))) return;
+  throw new Violation(`${member.name} moves to a storage class that no voter has`);
+}
+
+function isOnLostMachine(kubernetes: SimKubernetes, pod: SimPod | undefined): boolean {
+  if (pod === undefined || pod.isUp) return false;
+  // Back a moment ago, and its kubelet has neither reported nor removed the pod yet.
+  const isHanging = pod.deletingUntil !== null && kubernetes.now > pod.deletingUntil;
+  const isSilent = pod.wasReady && !pod.isReady;
+  return isHanging || isSilent || !kubernetes.isNodeUp(pod.nodeName);
+}

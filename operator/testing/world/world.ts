@@ -1,0 +1,478 @@
+/**
+ * A simulated world: the API server with one KVCluster and its objects, the controllers and
+ * kubelets behind it (`world-kubernetes.ts`), and the store's nodes (`world-nodes.ts`). Tests of
+ * the planner and of the whole operator share it. Time passes only in `tick`, and `execute` checks
+ * the rules.
+ */
+import { createHash } from "node:crypto";
+import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
+import { saveStatus } from "../../src/model/api/saved-status.ts";
+import { canonicalJson } from "../../src/model/desired/stable-hash.ts";
+import type {
+  Action,
+  KubeAction,
+  KubeObject,
+  KVCluster,
+  KVClusterSpec,
+  KVClusterStatus,
+  ObservedSecret,
+} from "../../src/model/index.ts";
+import { generationOfTemplate, RESTART_ANNOTATION } from "../../src/model/names.ts";
+import type { KubeView } from "../../src/reconcile/index.ts";
+import { makeCluster } from "../model/plan.ts";
+import { SimCertificates } from "./certificates.ts";
+import { SimKubeError } from "./error.ts";
+import { SimKubernetes } from "./kubernetes.ts";
+import { SimNodes } from "./nodes.ts";
+import { createRandom, type Random } from "./random.ts";
+import { SimRecovery } from "./recovery.ts";
+import { SimRestore } from "./restore.ts";
+import { checkData, Violation } from "./rules.ts";
+import { SimStore } from "./store.ts";
+import {
+  observeAnnotations,
+  resizeClaim,
+  storageClassOf,
+  storedQuantity,
+  type VolumeGrowth,
+} from "./volumes.ts";
+
+type ActionOf<Type> = Extract<KubeAction, { readonly type: Type }>;
+
+const LATE_VIEWS_MAX = 60;
+export const STATEFUL_SET = "StatefulSet/demo";
+
+function keyOf({ kind, metadata }: KubeObject): string {
+  return `${kind}/${metadata.name}`;
+}
+
+function sizeOf(claim: unknown): string {
+  return String(at(claim, "spec", "resources", "requests", "storage") ?? "1Gi");
+}
+
+export class World {
+  readonly random: Random;
+  readonly kubernetes: SimKubernetes;
+  readonly store: SimStore = new SimStore();
+  readonly nodes: SimNodes = new SimNodes(this);
+  readonly recovery: SimRecovery = new SimRecovery(this);
+  readonly certificates: SimCertificates = new SimCertificates();
+  /** Objects that the operator applied, by `KIND/NAME`. */
+  readonly children: Map<string, KubeObject> = new Map();
+  readonly secrets: Map<string, ObservedSecret> = new Map();
+  /** Secrets and claims of others that have the name of one of ours, as `KIND/NAME`. */
+  readonly strangers: Set<string> = new Set();
+  readonly log: string[] = [];
+  /** Every rule that was broken, even if the operator caught the error. */
+  readonly violations: Violation[] = [];
+  /** Entries that clients write per tick. */
+  writes = 5;
+  restartsByUs = 0;
+  /** How far the operator's clock is ahead. */
+  clockErrorMs = 0;
+  /** The user deleted the data on purpose, or everything is lost. */
+  mayLoseData = false;
+  volumeGrowth: VolumeGrowth = "done";
+  /** Why the user's pod template makes every StatefulSet invalid. */
+  templateFault: string | null = null;
+  /** Why the StatefulSet may not be recreated: a quota, or a policy against deletions. */
+  replacementFault: string | null = null;
+  /** Runs when an eviction arrives, before the API server handles it. */
+  beforeEviction: (() => void) | null = null;
+  /** A quota or a policy. Returns why an object may not be applied, or null if it may. */
+  forbid: (object: KubeObject) => string | null = () => null;
+  /** A mutating webhook. */
+  webhook: (object: KubeObject) => KubeObject = (object) => object;
+  readonly #restore = new SimRestore(this);
+  readonly #history: KubeView[] = [];
+  #cluster: KVCluster | null = null;
+  #clustersCreated = 0;
+  #resourceVersion = 0;
+
+  constructor(seed: number) {
+    this.random = createRandom(seed);
+    this.kubernetes = new SimKubernetes(this.random);
+  }
+
+  get now(): number {
+    return this.kubernetes.now;
+  }
+
+  tick(ms = 5_000): void {
+    this.kubernetes.tick(ms, (pod) => this.nodes.isServing(pod));
+    this.store.tick(this.kubernetes.live(), this.writes);
+    this.#restore.tick();
+    this.recovery.tick();
+    if (!this.mayLoseData) checkData(this);
+    this.remember();
+  }
+
+  /** Empties every volume. */
+  loseData(): void {
+    this.mayLoseData = true;
+    for (const claim of this.kubernetes.claims) claim.disk = null;
+  }
+
+  /** The KVCluster. Throws if there is none. */
+  get cluster(): KVCluster {
+    if (this.#cluster === null) throw new SimKubeError("notFound", "there is no KVCluster");
+    return this.#cluster;
+  }
+
+  findCluster(): KVCluster | null {
+    return this.#cluster;
+  }
+
+  create(spec: Partial<KVClusterSpec> = {}): void {
+    this.#clustersCreated += 1;
+    const cluster = makeCluster(spec);
+    const metadata = { ...cluster.metadata, uid: `uid-demo-${this.#clustersCreated}` };
+    this.#save({ ...cluster, metadata });
+  }
+
+  editSpec(changes: Partial<KVClusterSpec>): void {
+    this.log.push(`user edits spec: ${JSON.stringify(changes)}`);
+    this.#replaceSpec({ ...this.cluster.spec, ...changes });
+  }
+
+  /** The user deletes the line `image: …`. */
+  dropImage(): void {
+    const { image: _, ...spec } = this.cluster.spec;
+    this.#replaceSpec(spec);
+  }
+
+  #replaceSpec(spec: KVClusterSpec): void {
+    const { metadata } = this.cluster;
+    const generation = metadata.generation + 1;
+    this.#save({ ...this.cluster, metadata: { ...metadata, generation }, spec });
+  }
+
+  /**
+   * Deletes the KVCluster and, as the garbage collector does, everything that it owns.
+   * @throws SimKubeError invalid if the chart's admission policy rejects the deletion
+   */
+  delete(): void {
+    const { spec, status } = this.cluster;
+    if (spec.storage.retention.whenDeleted === "Retain" && status?.whenDeleted === "Delete") {
+      throw new SimKubeError("invalid", "the operator hasn't applied whenDeleted yet");
+    }
+    const { kubernetes } = this;
+    this.#cluster = null;
+    for (const [key, { metadata }] of this.children) {
+      if (key === STATEFUL_SET || metadata.ownerReferences !== undefined) this.deleteChild(key);
+    }
+    this.certificates.deleteOwned();
+    for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
+    for (const [name, { isOwned }] of this.secrets) if (isOwned) this.secrets.delete(name);
+    for (const claim of kubernetes.claims.filter(({ isOwned }) => isOwned)) {
+      claim.isDeleting = true;
+      this.mayLoseData = true;
+    }
+  }
+
+  /** `kubectl delete --cascade=orphan`: everything stays, and loses its owner. */
+  orphan(): void {
+    this.#cluster = null;
+    for (const [key, child] of this.children) {
+      const { ownerReferences: _, ...metadata } = child.metadata;
+      this.children.set(key, { ...child, metadata });
+    }
+    for (const name of [...this.secrets.keys(), ...this.certificates.secrets.keys()]) {
+      this.#setOwned({ type: "setOwned", kind: "Secret", name, isOwned: false });
+    }
+    for (const claim of this.kubernetes.claims) claim.isOwned = false;
+  }
+
+  /** `kubectl rollout restart statefulset/demo` */
+  restartPods(): void {
+    const set = structuredClone(this.children.get(STATEFUL_SET));
+    if (set === undefined) return;
+    const annotations = Object(at(set, "spec", "template", "metadata", "annotations"));
+    annotations[RESTART_ANNOTATION] = new Date(this.now).toISOString();
+    this.#applyChild(set);
+  }
+
+  /** Deletes the child `KIND/NAME`. The pods of a StatefulSet are orphaned. */
+  deleteChild(key: string): void {
+    this.children.delete(key);
+    if (key === STATEFUL_SET) this.kubernetes.statefulSet = null;
+  }
+
+  /** @returns false if `seen` isn't the latest version */
+  writeStatus(seen: KVCluster, status: KVClusterStatus): boolean {
+    if (seen.metadata.resourceVersion !== this.#cluster?.metadata.resourceVersion) return false;
+    const { clusterId } = this.cluster.status ?? {};
+    if (clusterId !== undefined && ![status.clusterId, status.recoveredFrom].includes(clusterId)) {
+      const violation = new Violation(`status.clusterId ${clusterId} becomes ${status.clusterId}`);
+      this.violations.push(violation);
+      throw violation;
+    }
+    this.store.limitSize(seen.spec.replicas);
+    this.#save({ ...this.cluster, status });
+    return true;
+  }
+
+  #save(cluster: KVCluster): void {
+    const resourceVersion = this.#nextResourceVersion();
+    this.#cluster = { ...cluster, metadata: { ...cluster.metadata, resourceVersion } };
+    this.remember();
+  }
+
+  #nextResourceVersion(): string {
+    this.#resourceVersion += 1;
+    return String(this.#resourceVersion);
+  }
+
+  /** The current state of everything but the KVCluster. */
+  view(): Omit<KubeView, "cluster"> {
+    const { kubernetes } = this;
+    return {
+      children: new Map(this.children),
+      // An operator adds what it remembers of its own applies.
+      mutations: new Map(),
+      secrets: new Map(this.secrets),
+      strangers: new Set(this.strangers),
+      configMaps: new Map(),
+      statefulSet: kubernetes.observedStatefulSet(),
+      pods: kubernetes.observedPods(),
+      rejectedPods: kubernetes.rejectedPods(),
+      claims: kubernetes.observedClaims(this.#cluster),
+      restorePod: this.#restore.observe(),
+      restores: this.recovery.restores,
+      recoveryPods: this.recovery.observePods(),
+      issuer: { type: "known", issuers: ["https://issuer"], jwks: '{"keys":[]}' },
+      capabilities: { serviceMonitor: true, prometheusRule: true },
+      ...(this.#cluster?.spec.tls.mode === "Operator"
+        ? { certificates: this.certificates.observe() }
+        : {}),
+    };
+  }
+
+  look(): KubeView {
+    return { cluster: this.cluster, ...this.view() };
+  }
+
+  /** Records the current state for `lookLate`. */
+  remember(): void {
+    if (this.#cluster === null) return;
+    this.#history.push(this.look());
+    if (this.#history.length > LATE_VIEWS_MAX) this.#history.shift();
+  }
+
+  /** The state `by` changes ago. */
+  lookLate(by: number): KubeView {
+    return this.#history.at(-1 - by) ?? this.#history[0] ?? this.look();
+  }
+
+  /** Executes an action of the operator. @throws Violation, SimKubeError */
+  execute(action: Action): void {
+    const logged = "object" in action ? { ...action, object: keyOf(action.object) } : action;
+    this.log.push(`operator: ${JSON.stringify(logged)}`);
+    try {
+      this.#dispatch(action);
+    } catch (error) {
+      if (error instanceof Violation) this.violations.push(error);
+      throw error;
+    }
+    this.remember();
+  }
+
+  #dispatch(action: Action): void {
+    switch (action.type) {
+      case "apply":
+        this.#apply(action.object);
+        break;
+      case "createSecret":
+        this.#createSecret(action);
+        break;
+      case "deleteChild":
+        this.deleteChild(keyOf(action.object));
+        if (action.object.kind !== "StatefulSet") break;
+        for (const pod of this.kubernetes.pods) this.kubernetes.deletePod(pod);
+        break;
+      case "orphanStatefulSet":
+        this.#orphanStatefulSet(action.uid);
+        break;
+      case "setOwned":
+        this.#setOwned(action);
+        break;
+      case "deletePod":
+        if (this.#restore.deletePod(action.uid)) break;
+        if (this.recovery.deletePod(action.uid, action.force)) break;
+        this.#deletePod(action.uid, action.force);
+        break;
+      case "writeRestoreStatus":
+      case "commitRecovery":
+      case "supersedeClaim":
+        this.recovery.execute(action);
+        break;
+      case "evictPod":
+        this.evict(action.pod, action.uid);
+        break;
+      case "deleteClaim":
+        this.#deleteClaim(action);
+        break;
+      case "resizeClaim":
+        this.#resizeClaim(action);
+        break;
+      case "renewCertificates":
+        this.certificates.renew(this.cluster, this.now);
+        break;
+      case "rotateKey":
+      case "deleteKeys":
+        throw new Violation(`no simulation of ${action.type}`);
+      default:
+        this.nodes.execute(action);
+    }
+  }
+
+  #apply(intent: KubeObject): void {
+    const rejection = this.forbid(intent);
+    if (rejection !== null) throw new SimKubeError("forbidden", rejection);
+    const object = storedQuantity(this.webhook(intent));
+    if (this.recovery.apply(object)) return;
+    if (object.kind === "Pod") this.#restore.applyPod(object);
+    else if (object.kind === "PersistentVolumeClaim") {
+      this.kubernetes.createRestoreClaim(sizeOf(object));
+    } else this.#applyChild(object);
+  }
+
+  #applyChild(object: KubeObject): void {
+    const uid = this.children.get(keyOf(object))?.metadata.uid ?? this.kubernetes.newUid();
+    if (object.kind === "StatefulSet") this.#applyStatefulSet(object, uid);
+    const metadata = { ...object.metadata, uid, resourceVersion: this.#nextResourceVersion() };
+    // Like a real server, it adds fields that a comparison with the intent has to ignore.
+    this.children.set(keyOf(object), { ...object, metadata, status: { filledIn: true } });
+  }
+
+  #applyStatefulSet(object: KubeObject, uid: string): void {
+    this.#validateTemplate();
+    const replicas = Number(at(object, "spec", "replicas"));
+    const isRecovering = this.recovery.restores.some(({ status }) => status?.phase === "Running");
+    if (replicas > 0 || !isRecovering) this.#checkReplicas(replicas);
+    this.#useClaimTemplate(object, replicas);
+    const template = at(object, "spec", "template");
+    const image = String(at(listOf(at(template, "spec", "containers"))[0], "image"));
+    const revision = createHash("sha256").update(canonicalJson(template)).digest("hex");
+    const claimSize = sizeOf(listOf(at(object, "spec", "volumeClaimTemplates"))[0]);
+    const { kubernetes } = this;
+    const set = kubernetes.statefulSet ?? {
+      uid,
+      claimSize,
+      storageClass: storageClassOf(object),
+      generation: 0,
+      observedGeneration: 0,
+    };
+    const restartedAt = textOf(at(template, "metadata", "annotations", RESTART_ANNOTATION));
+    const generation = set.generation + 1;
+    kubernetes.statefulSet = { ...set, replicas, image, revision, restartedAt, generation };
+  }
+
+  #useClaimTemplate(set: KubeObject, replicas: number): void {
+    const { kubernetes } = this;
+    const name = at(listOf(at(set, "spec", "volumeClaimTemplates"))[0], "metadata", "name");
+    const generation = generationOfTemplate(String(name)) ?? 1;
+    const claims = [...kubernetes.claims, ...kubernetes.inactiveClaims];
+    const isReplaced = claims.some((one) => one.salvage?.recovered && one.generation > generation);
+    if (isReplaced && replicas > 0) throw new Violation("old members start after a recovery");
+    if (generation === kubernetes.volumeGeneration) return;
+    if (kubernetes.statefulSet !== null) throw new SimKubeError("invalid", "an immutable field");
+    kubernetes.useGeneration(generation);
+  }
+
+  #validateTemplate(): void {
+    if (this.templateFault !== null) throw new SimKubeError("invalid", this.templateFault);
+  }
+
+  #checkReplicas(replicas: number): void {
+    const { members } = this.store;
+    const current = this.kubernetes.statefulSet?.replicas;
+    if (replicas > (current ?? members.length) && this.strangers.size > 0) {
+      throw new Violation(`a pod starts with ${[...this.strangers]} of somebody else`);
+    }
+    const ordinals = members.map(({ name }) => Number(name.slice("demo-".length)));
+    const needed = Math.max(-1, ...ordinals) + 1;
+    if (replicas < Math.min(needed, current ?? needed) && this.cluster.spec.replicas !== 0) {
+      throw new Violation(`the StatefulSet gets ${replicas} replicas, ${needed} hold members`);
+    }
+  }
+
+  #orphanStatefulSet(uid: string): void {
+    this.#validateTemplate();
+    if (this.replacementFault !== null) throw new SimKubeError("forbidden", this.replacementFault);
+    if (this.kubernetes.statefulSet?.uid === uid) this.deleteChild(STATEFUL_SET);
+  }
+
+  #createSecret({ name, contents, isOwned }: ActionOf<"createSecret">): void {
+    if (this.secrets.has(name)) return;
+    const isUsed = this.kubernetes.claims.some((claim) => !claim.isDeleting && claim.disk);
+    if (isUsed && contents !== "jwtSecret") {
+      throw new Violation(`Secret ${name} is recreated although nodes have the former one`);
+    }
+    const keys = { jwtSecret: "jwt-secret", keyRing: "key-ring.json", peerSecret: "peer-secret" };
+    const uid = this.kubernetes.newUid();
+    this.secrets.set(name, { name, uid, keys: [keys[contents]], isOwned, fault: null });
+  }
+
+  #setOwned({ kind, name, isOwned }: ActionOf<"setOwned">): void {
+    if (kind === "Secret") {
+      const secret = this.secrets.get(name);
+      if (secret !== undefined) this.secrets.set(name, { ...secret, isOwned, lacks: [] });
+      if (this.certificates.secrets.has(name)) this.certificates.secrets.set(name, isOwned);
+      return;
+    }
+    const { claims, inactiveClaims } = this.kubernetes;
+    const claim = [...claims, ...inactiveClaims].find((one) => one.name === name);
+    if (claim === undefined) return;
+    claim.isOwned = isOwned;
+    if (observeAnnotations(this.cluster, claim).unsaved === undefined) return;
+    claim.annotations = { ...claim.annotations, ...saveStatus(this.cluster) };
+  }
+
+  /**
+   * Evicts a pod if the disruption budget allows it. The budget's status is never stale here.
+   * @param uid the operator's precondition; a drain has none
+   */
+  evict(name: string, uid?: string): void {
+    const { kubernetes } = this;
+    this.beforeEviction?.();
+    const pod = kubernetes.pods.find((one) => one.name === name);
+    if (pod === undefined) return;
+    if (uid !== undefined && pod.uid !== uid) throw new SimKubeError("conflict", "another pod");
+    const allowed = at(this.children.get("PodDisruptionBudget/demo"), "spec", "maxUnavailable");
+    const ready = kubernetes.pods.filter((one) => one.isReady && one.deletingUntil === null);
+    const unavailable = (kubernetes.statefulSet?.replicas ?? 0) - ready.length;
+    if (typeof allowed === "number" && unavailable >= allowed) {
+      throw new SimKubeError("disruptionBudget", `${unavailable} of ${allowed} are unavailable`);
+    }
+    if (uid === undefined) kubernetes.deletePod(pod);
+    else this.#deletePod(uid, false);
+  }
+
+  #deletePod(uid: string, force: boolean): void {
+    const { kubernetes, nodes } = this;
+    const pod = kubernetes.pods.find((one) => one.uid === uid);
+    if (pod === undefined) return;
+    const isRestart = force ? kubernetes.isNodeUp(pod.nodeName) : pod.deletingUntil === null;
+    if (isRestart) nodes.checkRestart(pod);
+    if (force) kubernetes.removePod(pod);
+    else kubernetes.deletePod(pod);
+  }
+
+  #deleteClaim({ uid, member }: ActionOf<"deleteClaim">): void {
+    const claim = this.kubernetes.claims.find((one) => one.uid === uid);
+    if (claim === undefined) return;
+    const isMember = this.store.members.some(
+      ({ id, name }) => name === member || id === claim.disk?.nodeId,
+    );
+    // The reconciler checks this too, but a plan that asks for it is already wrong.
+    if (isMember) throw new Violation(`the claim of member ${member} would be deleted`);
+    claim.isDeleting = true;
+  }
+
+  #resizeClaim({ claim: name, size }: ActionOf<"resizeClaim">): void {
+    const claim = this.kubernetes.claims.find((one) => one.name === name);
+    if (claim === undefined) throw new SimKubeError("notFound", name);
+    resizeClaim(claim, size, this.volumeGrowth);
+  }
+}
