@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart b27d3e83ee4b6574d086d38d49410596
+# chart febba7856c1698de2970f35df015c6d3
 ---
 apiVersion: v1
 kind: Namespace

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart b27d3e83ee4b6574d086d38d49410596
+# chart febba7856c1698de2970f35df015c6d3
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -34,7 +34,7 @@ spec:
             summary: The operator gets nowhere with {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
             description: No pass over it has ended without a failure for half an hour or longer.
             runbook: docs/operations/runbooks/KVClusterOperatorNotReconciling.md
-        - alert: KVClusterOperatorDeaf
+        - alert: KVClusterOperatorWatchStale
           expr: max by (pod, kind) (kvcluster_operator_watch_contact_age_seconds) > 300
           for: 5m
           labels:
@@ -42,7 +42,7 @@ spec:
           annotations:
             summary: The operator does not hear from the API server.
             description: The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for {{ $value | humanizeDuration }}.
-            runbook: docs/operations/runbooks/KVClusterOperatorDeaf.md
+            runbook: docs/operations/runbooks/KVClusterOperatorWatchStale.md
         - alert: KVClusterUnavailable
           expr: (max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Available"}) == 0) and (max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Degraded"}) == 1)
           for: 2m

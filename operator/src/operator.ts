@@ -13,7 +13,7 @@ import {
 } from "./controller/index.ts";
 import {
   Caches,
-  type CrdFault,
+  type CrdError,
   checkCrd,
   createKubePort,
   EventRecorder,
@@ -52,7 +52,7 @@ export type OperatorEnd =
   | { readonly type: "stopped" }
   /** Another process may act now. */
   | { readonly type: "leaseLost" }
-  | { readonly type: "crdRejected"; readonly fault: CrdFault };
+  | { readonly type: "crdRejected"; readonly fault: CrdError };
 
 const CRD_RETRY_MS = 2_000;
 /** A pass takes seconds; one that takes this long hangs, and only a restart heals it. */
@@ -93,7 +93,7 @@ export async function runOperator(parts: OperatorParts, signal: AbortSignal): Pr
 async function untilCrdIsKnown(
   { connection, log }: OperatorParts,
   signal: AbortSignal,
-): Promise<CrdFault | null> {
+): Promise<CrdError | null> {
   while (!signal.aborted) {
     try {
       return await checkCrd(connection);
@@ -111,7 +111,7 @@ interface Term {
   /** Aborts when the Lease is lost or the process is told to stop. */
   readonly leading: AbortSignal;
   /** Aborts only in the latter case: then passes under way may end in order. */
-  readonly told: AbortSignal;
+  readonly reported: AbortSignal;
   /** Aborts only when the Lease is lost: then nothing may be on its way any more. */
   readonly held: AbortSignal;
   readonly isLeader: () => boolean;
@@ -153,7 +153,7 @@ class Work {
     log.info({}, "everything is known");
     if (!settings.leaderElection) {
       const held = new AbortController().signal;
-      await this.#work({ leading: signal, told: signal, held, isLeader: () => true });
+      await this.#work({ leading: signal, reported: signal, held, isLeader: () => true });
       return { type: "stopped" };
     }
     const elector = new LeaseElector({
@@ -166,12 +166,12 @@ class Work {
     });
     const isLeader = (): boolean => elector.isLeader;
     const end = await elector.run(signal, (leading, held) =>
-      this.#work({ leading, told: signal, held, isLeader }),
+      this.#work({ leading, reported: signal, held, isLeader }),
     );
     return { type: end === "lost" ? "leaseLost" : "stopped" };
   }
 
-  async #work({ leading, told, held, isLeader }: Term): Promise<void> {
+  async #work({ leading, reported, held, isLeader }: Term): Promise<void> {
     const { settings, log, metrics, view } = this.#parts;
     const queue = new WorkQueue({ clock: systemClock, random: Math.random });
     await using members = new StoreMembers();
@@ -192,7 +192,7 @@ class Work {
     log.info({ identity: this.#identity }, "this process leads");
     const ended = controller.run(leading);
     this.caches.enqueueAll();
-    await Promise.race([ended, this.#overdue(leading, told)]);
+    await Promise.race([ended, this.#overdue(leading, reported)]);
     // Whatever still runs must not write after the Lease was given back, nor be on its way.
     over.abort();
     this.#controller = null;
@@ -227,13 +227,13 @@ class Work {
   }
 
   /** Resolves when passes under way may not be waited for any longer: at once without the Lease. */
-  async #overdue(leading: AbortSignal, told: AbortSignal): Promise<void> {
+  async #overdue(leading: AbortSignal, reported: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => {
       if (leading.aborted) resolve();
       leading.addEventListener("abort", () => resolve(), { once: true });
     });
     const { settings, log } = this.#parts;
-    if (!told.aborted) return;
+    if (!reported.aborted) return;
     await pause(settings.stopSeconds * 1_000, null);
     log.warn({ seconds: settings.stopSeconds }, "passes under way are left unfinished");
   }

@@ -18,14 +18,14 @@ export function whileLeading(
   return {
     kube: {
       cluster: (key, mode) => kube.cluster(key, mode),
-      look: (cluster, mode) => kube.look(cluster, mode),
+      observe: (cluster, mode) => kube.observe(cluster, mode),
       adminSecret: (cluster) => kube.adminSecret(cluster),
       execute: (cluster, action) => guarded(() => kube.execute(cluster, action)),
       writeStatus: (cluster, status) => guarded(() => kube.writeStatus(cluster, status)),
       recordEvent: (cluster, event) => guarded(() => kube.recordEvent(cluster, event)),
     },
     members: {
-      survey: (cluster, access) => members.survey(cluster, access),
+      queryNodes: (cluster, access) => members.queryNodes(cluster, access),
       confirmMembers: (cluster, access) => members.confirmMembers(cluster, access),
       forget: (key) => members.forget(key),
       execute: (cluster, action, access) => guarded(() => members.execute(cluster, action, access)),

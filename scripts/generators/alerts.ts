@@ -22,7 +22,7 @@ function example(): KVCluster {
     },
     spec: {},
   });
-  if (decoded.type === "fault") throw new Error(decoded.why);
+  if (decoded.type === "invalid") throw new Error(decoded.why);
   return decoded.cluster;
 }
 

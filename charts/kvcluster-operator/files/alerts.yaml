@@ -22,7 +22,7 @@ groups:
           summary: The operator gets nowhere with {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
           description: No pass over it has ended without a failure for half an hour or longer.
           runbook: docs/operations/runbooks/KVClusterOperatorNotReconciling.md
-      - alert: KVClusterOperatorDeaf
+      - alert: KVClusterOperatorWatchStale
         expr: max by (pod, kind) (kvcluster_operator_watch_contact_age_seconds) > 300
         for: 5m
         labels:
@@ -31,7 +31,7 @@ groups:
           summary: The operator does not hear from the API server.
           description: The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for {{ $value |
             humanizeDuration }}.
-          runbook: docs/operations/runbooks/KVClusterOperatorDeaf.md
+          runbook: docs/operations/runbooks/KVClusterOperatorWatchStale.md
       - alert: KVClusterUnavailable
         expr: (max by (cluster_namespace, cluster)
           (kvcluster_operator_cluster_condition{condition="Available"}) == 0) and (max by

@@ -71,7 +71,7 @@ async function applyChild(
   { object, overwrite, isNew }: ApplyAction,
 ): Promise<LiveObject> {
   const { namespace, name } = object.metadata;
-  if (isNew === true) await rejectStranger(connection, cluster, object);
+  if (isNew === true) await rejectUnmanaged(connection, cluster, object);
   const target = { resource: resourceOf(object), key: { namespace, name } };
   if (overwrite !== undefined) await patchObject(connection, target, overwrite);
   return await applyObject(connection, object);
@@ -169,7 +169,7 @@ async function releaseClaim(
  * labels is still owned by us; what was orphaned still has them.
  * @throws KubeError invalid: a stranger has the name
  */
-async function rejectStranger(
+async function rejectUnmanaged(
   connection: KubeConnection,
   { metadata }: KVCluster,
   object: KubeObject,
@@ -177,11 +177,11 @@ async function rejectStranger(
   const { namespace, name } = object.metadata;
   const scope = { resource: resourceOf(object), namespace, fieldSelector: `metadata.name=${name}` };
   const { objects } = await listObjects(connection, scope);
-  const isStranger = objects.some(
+  const isUnmanaged = objects.some(
     (live) =>
       !isOwnedBy(live.metadata, metadata.uid) && labelOf(live, CLUSTER_LABEL) !== metadata.name,
   );
-  if (!isStranger) return;
+  if (!isUnmanaged) return;
   const what = `${object.kind} ${namespace}/${name} exists and is not this KVCluster's`;
   throw new KubeError("invalid", `${what}: rename or delete one of the two`);
 }

@@ -6,13 +6,13 @@ import {
   ScriptedApiServer,
 } from "../../testing/kube/scripted-api-server.ts";
 import { SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "../model/index.ts";
-import { type CrdFault, checkCrd } from "./crd-check.ts";
+import { type CrdError, checkCrd } from "./crd-check.ts";
 
 async function check(
   t: TestContext,
   respond: (request: Exchange) => void,
   secondResponse?: (request: Exchange) => void,
-): Promise<CrdFault | null> {
+): Promise<CrdError | null> {
   const server = await ScriptedApiServer.start(t);
   const checked = checkCrd(server.connect(new ManualClock()));
   const request = await server.next();
@@ -46,7 +46,7 @@ test("an invalid, a foreign or an absent CRD is told apart, with what to do", as
   assert.equal(foreign?.code, "CRD_UNVERSIONED");
   assert.equal(absent?.code, "CRD_ABSENT");
   assert.equal(invalid?.code, "CRD_UNVERSIONED");
-  for (const fault of [invalid, foreign, absent]) assert.match(fault.message, /crds\.create=true/);
+  for (const error of [invalid, foreign, absent]) assert.match(error.message, /crds\.create=true/);
 });
 
 test("an API server that does not tell is no absent CRD", async (t) => {

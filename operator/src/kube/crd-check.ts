@@ -1,20 +1,20 @@
 /** Whether the API server has our CRDs, in versions that this operator may work with. */
-import { API_GROUP, judgeSchemaVersion, type SchemaFault } from "../model/index.ts";
+import { API_GROUP, checkSchemaVersion, type SchemaError } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import { at, isRecord } from "./client/decode-json.ts";
 import { isKubeError } from "./client/kube-error.ts";
 import { resources } from "./client/resources.ts";
 
 /** `CRD_ABSENT`, or as the schema's own judgement; `message` says what to do. */
-export interface CrdFault {
-  readonly code: SchemaFault["code"] | "CRD_ABSENT";
+export interface CrdError {
+  readonly code: SchemaError["code"] | "CRD_ABSENT";
   readonly message: string;
 }
 
 const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** Null when all is well. @throws KubeError when the API server does not tell */
-export async function checkCrd(connection: KubeConnection): Promise<CrdFault | null> {
+export async function checkCrd(connection: KubeConnection): Promise<CrdError | null> {
   for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
     const problem = await checkOne(connection, `${plural}.${API_GROUP}`);
     if (problem !== null) return problem;
@@ -22,11 +22,11 @@ export async function checkCrd(connection: KubeConnection): Promise<CrdFault | n
   return null;
 }
 
-async function checkOne(connection: KubeConnection, name: string): Promise<CrdFault | null> {
+async function checkOne(connection: KubeConnection, name: string): Promise<CrdError | null> {
   try {
     const crd = await connection.request({ method: "GET", path: `${PATH}/${name}` });
     const annotations = at(crd, "metadata", "annotations");
-    return judgeSchemaVersion(name, isRecord(annotations) ? texts(annotations) : undefined);
+    return checkSchemaVersion(name, isRecord(annotations) ? texts(annotations) : undefined);
   } catch (error) {
     if (!isKubeError(error, "notFound")) throw error;
     const message =

@@ -25,7 +25,7 @@ export interface EventRecorderOptions {
 const NOTE_BYTES_MAX = 1024;
 const INSTANCE_CHARACTERS_MAX = 128;
 /** The API server keeps Events for an hour; then the same is news again. */
-const NEWS_AFTER_MS = 3_600_000;
+const REPEAT_AFTER_MS = 3_600_000;
 const SERIES_WRITE_MS = 300_000;
 const REMEMBERED_MAX = 2000;
 /**
@@ -36,7 +36,7 @@ const REMEMBERED_MAX = 2000;
 const BURST_MAX = 100;
 const REFILL_MS = 10_000;
 
-interface Told {
+interface Recorded {
   count: number;
   readonly firstAt: number;
   writtenAt: number;
@@ -45,7 +45,7 @@ interface Told {
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
   /** By event name, the one told longest ago first. */
-  readonly #told = new Map<string, Told>();
+  readonly #reported = new Map<string, Recorded>();
   /** By uid of the object and type: when its allowance is whole again, on the monotonic clock. */
   readonly #wholeAt = new Map<string, number>();
 
@@ -57,8 +57,8 @@ export class EventRecorder {
   async record(cluster: KVCluster, event: EventIntent): Promise<void> {
     const now = this.#options.clock.monotonic();
     const name = eventName(cluster, event);
-    const told = this.#told.get(name);
-    if (told === undefined || now - told.firstAt >= NEWS_AFTER_MS) {
+    const reported = this.#reported.get(name);
+    if (reported === undefined || now - reported.firstAt >= REPEAT_AFTER_MS) {
       if (!this.#isAllowed(`${cluster.metadata.uid} ${event.type}`, now)) {
         this.#options.onDropped?.(cluster, event);
         return;
@@ -66,10 +66,10 @@ export class EventRecorder {
       await this.#create(cluster, event, name);
       return this.#remember(name, { count: 1, firstAt: now, writtenAt: now });
     }
-    told.count++;
-    if (now - told.writtenAt < SERIES_WRITE_MS) return;
-    told.writtenAt = now;
-    await this.#count(cluster, name, told.count);
+    reported.count++;
+    if (now - reported.writtenAt < SERIES_WRITE_MS) return;
+    reported.writtenAt = now;
+    await this.#count(cluster, name, reported.count);
   }
 
   #isAllowed(whose: string, now: number): boolean {
@@ -113,21 +113,21 @@ export class EventRecorder {
     } catch (error) {
       // The API server has let it go: the next time it is news.
       if (!isKubeError(error, "notFound")) throw error;
-      this.#told.delete(name);
+      this.#reported.delete(name);
     }
   }
 
-  #remember(name: string, told: Told): void {
-    this.#told.delete(name);
-    this.#told.set(name, told);
-    const [oldest] = this.#told.keys();
-    if (this.#told.size > REMEMBERED_MAX && oldest !== undefined) this.#told.delete(oldest);
+  #remember(name: string, reported: Recorded): void {
+    this.#reported.delete(name);
+    this.#reported.set(name, reported);
+    const [oldest] = this.#reported.keys();
+    if (this.#reported.size > REMEMBERED_MAX && oldest !== undefined) this.#reported.delete(oldest);
   }
 }
 
 function eventName(cluster: KVCluster, event: EventIntent): string {
-  const said = JSON.stringify([cluster.metadata.uid, event.type, event.reason, event.note]);
-  const digest = createHash("sha256").update(said).digest("hex").slice(0, 16);
+  const reported = JSON.stringify([cluster.metadata.uid, event.type, event.reason, event.note]);
+  const digest = createHash("sha256").update(reported).digest("hex").slice(0, 16);
   return `${cluster.metadata.name}.${digest}`;
 }
 

@@ -207,7 +207,13 @@ test("a claim grows by a merge patch of its request", async (t) => {
   assert.deepEqual(request.json(), { spec: { resources: { requests: { storage: "2Gi" } } } });
 });
 
-const stranger = { apiVersion: "x/v1", kind: "Backup", name: "b", uid: "u9", controller: true };
+const unmanagedObject = {
+  apiVersion: "x/v1",
+  kind: "Backup",
+  name: "b",
+  uid: "u9",
+  controller: true,
+};
 const ours = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
 
 test("our owner reference comes and goes, others stay, on the version that was read", async (t) => {
@@ -227,11 +233,11 @@ test("our owner reference comes and goes, others stay, on the version that was r
   };
   const full = { ...ours, uid: CLUSTER_UID, blockOwnerDeletion: true };
   assert.deepEqual(await patchOf(true, []), [{ ...full, controller: true }]);
-  assert.deepEqual(await patchOf(true, [stranger]), [stranger, full]);
-  assert.deepEqual(await patchOf(false, [full, stranger]), [stranger]);
+  assert.deepEqual(await patchOf(true, [unmanagedObject]), [unmanagedObject, full]);
+  assert.deepEqual(await patchOf(false, [full, unmanagedObject]), [unmanagedObject]);
   const earlier = { ...full, uid: "uid-of-an-earlier-store", controller: true };
   assert.deepEqual(await patchOf(true, [earlier]), [{ ...full, controller: true }]);
-  assert.deepEqual(await patchOf(false, [earlier, stranger]), [stranger]);
+  assert.deepEqual(await patchOf(false, [earlier, unmanagedObject]), [unmanagedObject]);
 });
 
 test("status is applied to its subresource, on the version it was worked out from", async (t) => {
@@ -319,7 +325,7 @@ function restore(name: string, clusterName: string): object {
 
 test("a fresh look reads StatefulSet, pods and claims again, and lists no Secret", async (t) => {
   const bench = await start(t);
-  const looking = bench.port.look(cluster, "fresh");
+  const looking = bench.port.observe(cluster, "fresh");
   const paths: string[] = [];
   for (let i = 0; i < 12; i++) {
     const request = await bench.server.next();
@@ -372,11 +378,11 @@ test("a fresh look reads StatefulSet, pods and claims again, and lists no Secret
   );
   assert.deepEqual([...view.secrets.keys()].sort(), ["store-auth", "store-keyring"]);
   assert.deepEqual(
-    [...view.strangers],
+    [...view.unmanaged],
     ["Secret/store-peer", "PersistentVolumeClaim/data-store-2"],
     "without our label, though they have our names",
   );
-  assert.match(view.secrets.get("store-auth")?.fault ?? "", /has 5 bytes/);
+  assert.match(view.secrets.get("store-auth")?.error ?? "", /has 5 bytes/);
   assert.equal(view.issuer.type, "unknown");
 });
 
@@ -385,7 +391,7 @@ test("of ConfigMaps that the spec names the keys are read, by list: there is no 
   const jwks = { configMapKeyRef: { name: "tokens", key: "dex.json" } };
   const issuer = { name: "dex", issuer: "https://dex", audiences: ["kv"], jwks };
   const issuers = [issuer, { ...issuer, name: "other", issuer: "https://other" }];
-  const looking = bench.port.look(clusterWith({ auth: { issuers } }));
+  const looking = bench.port.observe(clusterWith({ auth: { issuers } }));
   for (let i = 0; i < 7; i++) {
     const request = await bench.server.next();
     if (request.path.includes("/secrets/")) request.reject(404, "NotFound");

@@ -24,7 +24,7 @@ import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
 import { execute } from "./cluster-actions.ts";
 import type { EventRecorder } from "./event-recorder.ts";
-import { type LookParts, lookAt } from "./observe/cluster.ts";
+import { type ObserveParts, observeCluster } from "./observe/cluster.ts";
 import { renewCertificates } from "./secrets/certificate-renewal.ts";
 import { secretBytes, secretKeys } from "./secrets/generated-secrets.ts";
 import { changeKeyRing } from "./secrets/key-ring.ts";
@@ -49,7 +49,7 @@ class ApiServerPort implements KubePort {
   readonly #caches: Caches;
   readonly #events: EventRecorder;
   readonly #clock: KubeClock;
-  readonly #look: LookParts;
+  readonly #observe: ObserveParts;
   readonly #ownWrites = new OwnWrites();
   readonly #mutations = new MutationMemory();
   readonly #absences: AbsenceMemory;
@@ -63,7 +63,7 @@ class ApiServerPort implements KubePort {
     this.#clock = clock;
     this.#absences = new AbsenceMemory(clock);
     const memories = { mutations: this.#mutations, absences: this.#absences };
-    this.#look = { connection, caches, issuer, ...memories };
+    this.#observe = { connection, caches, issuer, ...memories };
   }
 
   async cluster(key: ClusterKey, mode: ReadMode = "cached"): Promise<KVCluster | null> {
@@ -80,8 +80,8 @@ class ApiServerPort implements KubePort {
     return decodeCluster(cached === null ? null : this.#ownWrites.newest(cached));
   }
 
-  async look(cluster: KVCluster, mode: ReadMode = "cached"): Promise<KubeView> {
-    return await lookAt(this.#look, cluster, mode);
+  async observe(cluster: KVCluster, mode: ReadMode = "cached"): Promise<KubeView> {
+    return await observeCluster(this.#observe, cluster, mode);
   }
 
   async execute(cluster: KVCluster, action: KubeAction): Promise<void> {

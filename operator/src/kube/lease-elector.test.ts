@@ -66,9 +66,9 @@ async function exchange(
   live: object,
   version: string,
 ): Promise<Exchange> {
-  const look = await server.next();
-  assert.deepEqual([look.method, look.path], ["GET", LEASE]);
-  look.reply(200, live);
+  const observe = await server.next();
+  assert.deepEqual([observe.method, observe.path], ["GET", LEASE]);
+  observe.reply(200, live);
   const write = await server.next();
   assert.deepEqual([write.method, write.path], ["PUT", LEASE]);
   write.reply(200, leaseOf("me", version));

@@ -18,7 +18,7 @@ function memberOf(id: number, role: "voter" | "learner" = "voter"): ClusterMembe
   };
 }
 
-interface Said {
+interface Reported {
   readonly id: number;
   readonly members: readonly ClusterMember[];
   readonly term?: number;
@@ -26,10 +26,16 @@ interface Said {
   readonly clusterId?: string;
   readonly reads?: boolean;
   /** What it says after the read. */
-  readonly after?: Said;
+  readonly after?: Reported;
 }
 
-function statusOf({ id, members, term = 5, leads = false, clusterId = "c1" }: Said): ClusterStatus {
+function statusOf({
+  id,
+  members,
+  term = 5,
+  leads = false,
+  clusterId = "c1",
+}: Reported): ClusterStatus {
   return {
     clusterId,
     node: {
@@ -50,19 +56,19 @@ function statusOf({ id, members, term = 5, leads = false, clusterId = "c1" }: Sa
 
 type Client = Pick<KVStoreClient, "cluster" | "get">;
 
-function confirm(...said: readonly (Said | null)[]): Promise<ReadonlySet<string>> {
-  const clients = said.map((one, index) => [`pod-${index}`, clientThat(one)] as const);
+function confirm(...reported: readonly (Reported | null)[]): Promise<ReadonlySet<string>> {
+  const clients = reported.map((one, index) => [`pod-${index}`, clientThat(one)] as const);
   return confirmMembers(resource, new Map(clients));
 }
 
-function clientThat(said: Said | null): Client {
-  let now = said;
+function clientThat(reported: Reported | null): Client {
+  let now = reported;
   return {
     cluster: () =>
       now === null ? Promise.reject(new Error("silent")) : Promise.resolve(statusOf(now)),
     get: () => {
-      now = said?.after ?? said;
-      return said?.reads === false
+      now = reported?.after ?? reported;
+      return reported?.reads === false
         ? Promise.reject(Object.assign(new Error("deposed"), { code: "NO_LEADER" }))
         : Promise.resolve(null);
     },
@@ -118,11 +124,11 @@ test("learners and strangers do not make up a majority", async () => {
   const members = [...two, memberOf(4, "learner")];
   const withLearner = confirm({ id: 1, members, leads: true }, null, { id: 4, members });
   await assert.rejects(withLearner, { code: "UNPROVEN" });
-  const stranger = confirm(
+  const unmanagedObject = confirm(
     { id: 1, members: two, leads: true },
     { id: 2, members: two, clusterId: "c2" },
   );
-  await assert.rejects(stranger, { code: "UNPROVEN" });
+  await assert.rejects(unmanagedObject, { code: "UNPROVEN" });
 });
 
 test("no leader, and a leader of another cluster, are rejected", async () => {

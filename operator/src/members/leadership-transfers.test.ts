@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
 import type { KVCluster, NodeView } from "../model/index.ts";
-import { HandOvers } from "./leadership-transfers.ts";
+import { LeadershipTransfers } from "./leadership-transfers.ts";
 import { executeStoreAction } from "./store-actions.ts";
 
 const key = { namespace: "shop", name: "demo" };
@@ -12,9 +12,9 @@ class Bench {
   leader = "demo-0";
   asked = 0;
   isRejecting = false;
-  readonly handOvers = new HandOvers(() => this.ms);
+  readonly transfers = new LeadershipTransfers(() => this.ms);
 
-  async handOver(): Promise<string> {
+  async transferLeadership(): Promise<string> {
     const views = ["demo-0", "demo-1"].map((pod) => ({
       ...{ pod, type: "responded" },
       status: {
@@ -33,7 +33,7 @@ class Bench {
       nodes: views,
       clients: new Map(views.map(({ pod }) => [pod, client])),
       addressesOf: () => assert.fail("no address is asked for"),
-      handOvers: this.handOvers,
+      transfers: this.transfers,
     };
     const why = "test";
     return await executeStoreAction(store, { type: "transferLeadership", to: "demo-1", why }).then(
@@ -45,17 +45,17 @@ class Bench {
 
 test("a leader that was asked to hand over and still leads is asked ever less often", async () => {
   const bench = new Bench();
-  assert.equal(await bench.handOver(), "done");
+  assert.equal(await bench.transferLeadership(), "done");
   const askedAt: number[] = [];
-  const told = new Set<string>();
+  const reported = new Set<string>();
   for (let second = 1; second <= 300; second += 1) {
     bench.ms = second * 1_000;
     const before = bench.asked;
-    told.add(await bench.handOver());
+    reported.add(await bench.transferLeadership());
     if (bench.asked > before) askedAt.push(second);
   }
   assert.deepEqual(askedAt, [5, 15, 35, 75, 135, 195, 255]);
-  const [words = "", ...others] = told;
+  const [words = "", ...others] = reported;
   assert.match(words, /^LEADER_UNCHANGED demo-0 was asked to hand over to demo-1 and still leads/);
   assert.deepEqual(others, [], "always the same words, or each would be a write of the status");
 });
@@ -63,19 +63,20 @@ test("a leader that was asked to hand over and still leads is asked ever less of
 test("a leader that rejects is asked again as after any failure", async () => {
   const bench = new Bench();
   bench.isRejecting = true;
-  for (let time = 0; time < 2; time += 1) assert.match(await bench.handOver(), /CHANGE_REJECTED/);
+  for (let time = 0; time < 2; time += 1)
+    assert.match(await bench.transferLeadership(), /CHANGE_REJECTED/);
   bench.isRejecting = false;
-  assert.equal(await bench.handOver(), "done");
+  assert.equal(await bench.transferLeadership(), "done");
 });
 
 test("another leader, a later roll and another life of the cluster begin again", async () => {
   const bench = new Bench();
-  assert.equal(await bench.handOver(), "done");
+  assert.equal(await bench.transferLeadership(), "done");
   bench.leader = "demo-1";
-  assert.equal(await bench.handOver(), "done");
-  bench.handOvers.forget(key);
-  assert.equal(await bench.handOver(), "done");
-  assert.match(await bench.handOver(), /^LEADER_UNCHANGED/);
+  assert.equal(await bench.transferLeadership(), "done");
+  bench.transfers.forget(key);
+  assert.equal(await bench.transferLeadership(), "done");
+  assert.match(await bench.transferLeadership(), /^LEADER_UNCHANGED/);
   bench.ms += 300_001;
-  assert.equal(await bench.handOver(), "done");
+  assert.equal(await bench.transferLeadership(), "done");
 });

@@ -18,9 +18,9 @@ interface Asked {
 }
 
 /** `first`: ask; `again`: ask, though it was in vain before; `wait`: it was asked a moment ago. */
-export type HandOverTurn = "first" | "again" | "wait";
+export type TransferDecision = "first" | "again" | "wait";
 
-export class HandOvers {
+export class LeadershipTransfers {
   readonly #asked = new Map<string, Asked>();
   readonly #monotonic: () => number;
 
@@ -30,7 +30,7 @@ export class HandOvers {
   }
 
   /** Whether the leader may be asked now; unless it has to wait, it counts as asked. */
-  take(key: ClusterKey, leader: string): HandOverTurn {
+  take(key: ClusterKey, leader: string): TransferDecision {
     const now = this.#monotonic();
     const known = this.#asked.get(textOf(key));
     const isKnown = known?.leader === leader && now - known.at <= FORGOTTEN_AFTER_MS;

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
-import { surveyNode } from "./query-node.ts";
+import { queryNode } from "./query-node.ts";
 
 test("a node that doesn't respond is unreachable after 1.5 s", { timeout: 30_000 }, async (t) => {
   const silent = createServer().listen(0, "127.0.0.1");
@@ -16,7 +16,7 @@ test("a node that doesn't respond is unreachable after 1.5 s", { timeout: 30_000
   let nowMs = performance.now();
   t.mock.method(performance, "now", () => nowMs);
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const view = surveyNode("kv-0", client);
+  const view = queryNode("kv-0", client);
   await once(silent, "request");
   nowMs += 1_501;
   t.mock.timers.tick(1_501);

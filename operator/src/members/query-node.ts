@@ -6,7 +6,7 @@ import type { NodeView } from "../model/index.ts";
 /** For each of the two rounds: readiness, then, of a node with an identity, status and version. */
 const ROUND_TIMEOUT_MS = 1_500;
 
-export async function surveyNode(pod: string, client: KVStoreClient): Promise<NodeView> {
+export async function queryNode(pod: string, client: KVStoreClient): Promise<NodeView> {
   let readiness: Readiness;
   try {
     readiness = await client.readiness({ timeoutMs: ROUND_TIMEOUT_MS });

@@ -8,7 +8,7 @@ import type {
   StoreAction,
 } from "../model/index.ts";
 import type { StoreResult } from "../reconcile/index.ts";
-import type { HandOvers } from "./leadership-transfers.ts";
+import type { LeadershipTransfers } from "./leadership-transfers.ts";
 import { MembersError } from "./members-error.ts";
 
 export type AddressesOf = typeof memberAddresses;
@@ -21,7 +21,7 @@ export interface Store {
   /** By pod name. */
   readonly clients: ReadonlyMap<string, KVStoreClient>;
   readonly addressesOf: AddressesOf;
-  readonly handOvers: HandOvers;
+  readonly transfers: LeadershipTransfers;
 }
 
 /** Extended by each pass; how long a canceled scale-down keeps the node out of the Service. */
@@ -38,7 +38,7 @@ export async function executeStoreAction(store: Store, action: StoreAction): Pro
     case "removeMember":
       return await removeMember(store, action.nodeId);
     case "transferLeadership":
-      return await handOver(store, action.to);
+      return await transferLeadership(store, action.to);
     case "drainNode":
       await clientOf(store, action.pod).admin.drain({ durationMs: DRAIN_MS });
       return { type: "done" };
@@ -87,18 +87,18 @@ export function assertSameCluster(cluster: KVCluster, clusterId: string): void {
 }
 
 /** @throws MembersError LEADER_UNCHANGED when it was asked before and leads all the same */
-async function handOver(store: Store, to: string | null): Promise<StoreResult> {
+async function transferLeadership(store: Store, to: string | null): Promise<StoreResult> {
   const { pod, knows } = leaderIn(store);
   const key = store.cluster.metadata;
-  const turn = store.handOvers.take(key, knows);
+  const decision = store.transfers.take(key, knows);
   try {
-    if (turn !== "wait") await clientOf(store, pod).admin.transferLeader(to);
+    if (decision !== "wait") await clientOf(store, pod).admin.transferLeader(to);
   } catch (error) {
     // It did not agree, and says why.
-    store.handOvers.forget(key);
+    store.transfers.forget(key);
     throw error;
   }
-  if (turn === "first") return { type: "done" };
+  if (decision === "first") return { type: "done" };
   const what = `${knows} was asked to hand over to ${to ?? "the best voter"} and still leads`;
   throw new MembersError("LEADER_UNCHANGED", `${what}; it is asked again, at most once a minute`);
 }

@@ -9,10 +9,10 @@ import type {
   StoreResult,
 } from "../reconcile/index.ts";
 import { confirmMembers } from "./confirm-members.ts";
-import { HandOvers } from "./leadership-transfers.ts";
+import { LeadershipTransfers } from "./leadership-transfers.ts";
 import { toMembersError } from "./members-error.ts";
 import { type EndpointOf, NodeConnections, podEndpoint } from "./node-connections.ts";
-import { surveyNode } from "./query-node.ts";
+import { queryNode } from "./query-node.ts";
 import { type AddressesOf, executeStoreAction } from "./store-actions.ts";
 
 export interface StoreMembersOptions {
@@ -25,7 +25,7 @@ export interface StoreMembersOptions {
 export class StoreMembers implements MembersPort, AsyncDisposable {
   readonly #connections: NodeConnections;
   readonly #addressesOf: AddressesOf;
-  readonly #handOvers = new HandOvers(() => performance.now());
+  readonly #transfers = new LeadershipTransfers(() => performance.now());
 
   constructor(options: StoreMembersOptions = {}) {
     this.#connections = new NodeConnections(options.endpointOf ?? podEndpoint);
@@ -37,9 +37,9 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
     return this.#connections.size;
   }
 
-  async survey(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
+  async queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
     const clients = this.#connections.open(cluster, access);
-    return await Promise.all([...clients].map(([pod, client]) => surveyNode(pod, client)));
+    return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client)));
   }
 
   async execute(
@@ -54,7 +54,7 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
       nodes: access.nodes,
       clients,
       addressesOf: this.#addressesOf,
-      handOvers: this.#handOvers,
+      transfers: this.#transfers,
     };
     try {
       return await executeStoreAction(store, action);
@@ -73,7 +73,7 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
 
   forget(key: ClusterKey): void {
     this.#connections.forget(key);
-    this.#handOvers.forget(key);
+    this.#transfers.forget(key);
   }
 
   async close(): Promise<void> {

@@ -1,12 +1,12 @@
 /** Exports of the pure model: the resource, what was observed, what may be done. */
 export {
-  judgeSchemaVersion,
+  checkSchemaVersion,
   kvClusterCrd,
   kvRestoreCrd,
   resourceNames,
   SCHEMA_VERSION,
   SCHEMA_VERSION_ANNOTATION,
-  type SchemaFault,
+  type SchemaError,
 } from "./api/crd.ts";
 export { type Decoded, decodeKVCluster, isKVRestore } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";

@@ -56,7 +56,7 @@ export interface ObservedPod {
    * Kubernetes has called the pod not ready although its containers were when they were last heard
    * of: the kubelet of its Kubernetes node no longer reports.
    */
-  readonly isMachineSilent: boolean;
+  readonly isKubeletSilent: boolean;
   /** Waiting reason (`CrashLoopBackOff`, `ImagePullBackOff`, …) or why it is not scheduled. */
   readonly problem: string | null;
   /** The problem is another container's, and the node's container runs. */
@@ -150,7 +150,7 @@ export interface ObservedClaim {
   /** It is owned by the KVCluster, so that it goes with it. */
   readonly isOwned: boolean;
   /** A KVCluster of this name that was deleted owns it: it is about to be deleted, too. */
-  readonly isDoomed?: boolean;
+  readonly hasDeletedOwner?: boolean;
   /** It was made for the backup that this KVCluster begins with. */
   readonly isForRestore?: boolean;
   /** Volume generation, from its name. Default: 1. */
@@ -199,13 +199,13 @@ export type NodeView =
       readonly status: ClusterStatus | null;
       readonly version: string | null;
       /** From the leader only. */
-      readonly keys?: ToldKeys;
+      readonly keys?: ReportedKeys;
       /** Why writes fail on this node. Omitted: there are none. */
       readonly alarms?: readonly Alarm[];
     };
 
 /** Encryption keys, as the leader knows them. */
-export interface ToldKeys {
+export interface ReportedKeys {
   /** ID of the key that encrypts new values. */
   readonly sealingKey: string | null;
   /** Names of the members that may need each key. */
@@ -253,17 +253,20 @@ export interface ObservedSecret {
   readonly keys: readonly string[];
   readonly isOwned: boolean;
   /** A KVCluster of this name that was deleted owns it, too: it goes unless that is taken out. */
-  readonly isDoomed?: boolean;
+  readonly hasDeletedOwner?: boolean;
   /** Annotations that it should have and doesn't. */
   readonly lacks?: readonly Difference[];
   /** Of one that can be used. */
   readonly keyRing?: ObservedKeyRing;
   /** Why its contents cannot be used, found by observe (a key ring without active key, …). */
-  readonly fault: string | null;
+  readonly error: string | null;
 }
 
 /** What decides whether a Secret is deleted with its KVCluster. */
-export type ObservedOwnership = Pick<ObservedSecret, "name" | "isOwned" | "isDoomed" | "lacks">;
+export type ObservedOwnership = Pick<
+  ObservedSecret,
+  "name" | "isOwned" | "hasDeletedOwner" | "lacks"
+>;
 
 /** A certificate authority that clients of a cluster trust. */
 export interface ObservedCa {
@@ -320,7 +323,7 @@ export interface Observed {
    * Secrets and volume claims that have the name of one of ours and not our label: `KIND/NAME`.
    * They are in no other list. Claims are looked for only on a fresh read.
    */
-  readonly strangers: ReadonlySet<string>;
+  readonly unmanaged: ReadonlySet<string>;
   /** Keys of the ConfigMaps that the spec names, by ConfigMap; absent: it does not exist. */
   readonly configMaps: ReadonlyMap<string, readonly string[]>;
   readonly statefulSet: ObservedStatefulSet | null;

@@ -86,7 +86,7 @@ export class ActionRunner {
     const { members, decision, writer } = this.#parts;
     // Written before it is done: killed in between, one replacement too many is counted, and none
     // is forgotten. It ends the pass if the resource is lost: its members are not ours then.
-    if (action.type === "removeMember" && action.isReplacement) await writer.tell();
+    if (action.type === "removeMember" && action.isReplacement) await writer.publish();
     this.#hasChangedMuch = true;
     const result = await members.execute(decision.cluster, action, access);
     // It was the last action, so the status with the new id is written next.

@@ -34,7 +34,7 @@ export class Decision {
   make(view: KubeView, nodes: readonly NodeView[]): Plan {
     const plan = this.#planOn({ ...view, nodes, now: this.#parts.clock.now() });
     assertOneStoreAction(plan);
-    this.#events = [...plan.story, ...plan.events];
+    this.#events = [...plan.statusEvents, ...plan.events];
     return plan;
   }
 
@@ -61,7 +61,7 @@ export class Decision {
   async renew(): Promise<void> {
     const cluster = await this.refresh();
     if (this.#observed === null) return;
-    this.#events = this.#planOn({ ...this.#observed, cluster }).story;
+    this.#events = this.#planOn({ ...this.#observed, cluster }).statusEvents;
   }
 
   #planOn(observed: Observed): Plan {

@@ -53,7 +53,7 @@ export interface KubePort {
    * Everything but the nodes, Secrets by name. `fresh` reads at least the StatefulSet, pods and
    * claims again; `cluster` is then the one of a fresh read, too.
    */
-  look(cluster: KVCluster, mode?: ReadMode): Promise<KubeView>;
+  observe(cluster: KVCluster, mode?: ReadMode): Promise<KubeView>;
   execute(cluster: KVCluster, action: KubeAction): Promise<void>;
   /**
    * Writes the complete status, with the resourceVersion of `cluster` as a precondition: a status
@@ -69,7 +69,7 @@ export interface KubePort {
 /** The nodes of one store. */
 export interface MembersPort {
   /** Asks every pod with an address, in parallel, each within its time limit. */
-  survey(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]>;
+  queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]>;
   /** @throws MembersError with the node's problem code */
   execute(cluster: KVCluster, action: StoreAction, view: StoreAccess): Promise<StoreResult>;
   /**

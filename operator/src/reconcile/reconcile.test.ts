@@ -23,7 +23,7 @@ import { reconcile } from "./reconcile.ts";
 test("objects are repaired before the store is asked, also when the store is silent", async () => {
   const ports = new Ports();
   const silent = Promise.withResolvers<readonly NodeView[]>();
-  ports.survey = () => {
+  ports.queryNodes = () => {
     ports.calls.push("survey");
     return silent.promise;
   };
@@ -139,8 +139,8 @@ test("beside a forbidden object the work goes on soon, not with the backoff", as
   const retryOf = async (reason: string): Promise<number | undefined> => {
     const ports = new Ports();
     ports.failing.set("apply Service", codeError("forbidden"));
-    const told = { message: "", observedGeneration: 1, lastTransitionTime: "" };
-    const conditions = [{ type: "Progressing", status: "True", reason, ...told }] as const;
+    const reported = { message: "", observedGeneration: 1, lastTransitionTime: "" };
+    const conditions = [{ type: "Progressing", status: "True", reason, ...reported }] as const;
     const planned = { actions: [apply("Service")], status: { conditions } };
     return (await run(ports, () => planned)).retryAfterMs;
   };
@@ -202,12 +202,12 @@ test("a store that cannot be asked changes nothing but is told", async () => {
 
 test("a store that cannot be asked is not said to be away: what was told stands", async () => {
   const ports = new Ports();
-  const told = { ready: "3/3", observedGeneration: 1, conditions: [] };
-  ports.cached = clusterWith(told);
+  const reported = { ready: "3/3", observedGeneration: 1, conditions: [] };
+  ports.cached = clusterWith(reported);
   ports.fresh = ports.cached;
   ports.failing.set("survey", codeError("timeout"));
-  const story = [{ type: "Warning", reason: "QuorumLost", note: "" }] as const;
-  const blind = { actions: [], story, events: story, status: { ready: "0/3" } };
+  const statusEvents = [{ type: "Warning", reason: "QuorumLost", note: "" }] as const;
+  const blind = { actions: [], statusEvents, events: statusEvents, status: { ready: "0/3" } };
   const { failures } = await run(ports, () => blind);
   assert.equal(failures[0]?.attempted, "ask the nodes");
   assert.deepEqual([ports.statuses, ports.events], [[], []]);
@@ -220,7 +220,7 @@ test("what is news only to the resource as it is now is told before its status",
   await run(ports, ({ cluster: { metadata } }) => ({
     actions: [],
     events: [{ type: "Normal", reason: "AdmittingMember", note: `of ${metadata.generation}` }],
-    story: [{ type: "Normal", reason: "ScalingUp", note: `of ${metadata.generation}` }],
+    statusEvents: [{ type: "Normal", reason: "ScalingUp", note: `of ${metadata.generation}` }],
     status: { observedGeneration: metadata.generation },
   }));
   const { generation } = before.metadata;
@@ -343,7 +343,7 @@ test("a resource that is gone, going or made again meanwhile is left alone", asy
     clock: { now: () => 0 },
     operatorClass: OPERATOR_CLASS,
     defaults: { image: "", operatorNamespace: "", operatorLabels: {} },
-    plan: (): Plan => ({ actions, events: [], story: [], status: {}, requeueAfterMs: 0 }),
+    plan: (): Plan => ({ actions, events: [], statusEvents: [], status: {}, requeueAfterMs: 0 }),
   });
   const gone = new Ports();
   gone.cached = null;

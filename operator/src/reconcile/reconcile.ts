@@ -88,7 +88,7 @@ export class Pass {
     try {
       const failure = await attempts.make("record the operator's class", () => writer.claim());
       if (failure === null) await attempts.make("look at the cluster", () => this.#work());
-      await attempts.make("write the status", () => writer.tell());
+      await attempts.make("write the status", () => writer.publish());
     } catch (error) {
       if (error instanceof ClusterLost) return { type: "gone" };
       throw error;
@@ -99,7 +99,7 @@ export class Pass {
   async #work(): Promise<void> {
     const decision = this.#decision;
     const runner = this.#runner;
-    const seen = await this.#parts.kube.look(decision.cluster);
+    const seen = await this.#parts.kube.observe(decision.cluster);
     const repairs = decision.make(seen, []).actions.filter(isRepair);
     await runner.execute(repairs, null);
     const access = await this.#askNodes(seen);
@@ -111,7 +111,7 @@ export class Pass {
 
   async #workOnFreshRead(seen: KubeView, access: StoreAccess): Promise<void> {
     const cluster = await this.#decision.refresh();
-    const now = await this.#parts.kube.look(cluster, "fresh");
+    const now = await this.#parts.kube.observe(cluster, "fresh");
     const nodes = access.nodes.filter((node) => isSamePod(node, seen, now));
     const { actions } = this.#decision.make(now, nodes);
     await this.#runner.execute(actions, { ...access, pods: now.pods, nodes });
@@ -129,7 +129,7 @@ export class Pass {
     const failure = await this.#attempts.make("ask the nodes", async () => {
       const secret = await kube.adminSecret(cluster);
       if (secret === null) return;
-      const nodes = await members.survey(cluster, { ...known, secret });
+      const nodes = await members.queryNodes(cluster, { ...known, secret });
       access = { ...known, secret, nodes };
     });
     return failure === null ? access : null;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Condition, KVClusterStatus } from "../model/index.ts";
 import { type Failure, toFailure } from "./failure.ts";
-import { tellFailures } from "./status-writer.ts";
+import { reportFailures } from "./status-writer.ts";
 
 function condition(type: Condition["type"], status: Condition["status"]): Condition {
   return {
@@ -19,32 +19,32 @@ function failure(code: string) {
   return toFailure("grow claim data-demo-0 to 2Gi", { code, message: "no" });
 }
 
-const told = { live: {}, generation: 4, now: Date.UTC(2026, 1, 2), isPlanned: true };
+const context = { live: {}, generation: 4, now: Date.UTC(2026, 1, 2), isPlanned: true };
 
 test("without failures the status stays as planned", () => {
   const status = { ready: "3/3" };
-  assert.equal(tellFailures(status, [], told), status);
+  assert.equal(reportFailures(status, [], context), status);
 });
 
 test("what passes by itself is told with Progressing, and only while something progresses", () => {
   const busy = { conditions: [condition("Progressing", "True"), condition("Degraded", "False")] };
-  const status = tellFailures(busy, [failure("CHANGE_REJECTED")], told);
+  const status = reportFailures(busy, [failure("CHANGE_REJECTED")], context);
   assert.match(status.conditions?.[0]?.message ?? "", /^As planned\. Could not grow claim/);
   assert.equal(status.conditions?.[1]?.status, "False");
   const calm: KVClusterStatus = { conditions: [condition("Progressing", "False")] };
-  assert.deepEqual(tellFailures(calm, [failure("timeout")], told), calm);
+  assert.deepEqual(reportFailures(calm, [failure("timeout")], context), calm);
 });
 
 test("what lasts makes the cluster Degraded, since now, and since then the next time", () => {
   const planned = { conditions: [condition("Degraded", "False")] };
-  const once = tellFailures(planned, [failure("timeout"), failure("forbidden")], told);
+  const once = reportFailures(planned, [failure("timeout"), failure("forbidden")], context);
   const [degraded] = once.conditions ?? [];
   assert.deepEqual(
     [degraded?.status, degraded?.reason, degraded?.lastTransitionTime],
     ["True", "ActionFailed", "2026-02-02T00:00:00Z"],
   );
-  const later = { ...told, live: once, now: told.now + 60_000 };
-  assert.deepEqual(tellFailures(planned, [failure("forbidden")], later), once);
+  const later = { ...context, live: once, now: context.now + 60_000 };
+  assert.deepEqual(reportFailures(planned, [failure("forbidden")], later), once);
 });
 
 test("an eviction that a budget rejects is no fault until it has lasted for five minutes", () => {
@@ -54,14 +54,14 @@ test("an eviction that a budget rejects is no fault until it has lasted for five
   const rejection = (pod: string): readonly Failure[] => [
     toFailure(`evict pod ${pod}`, { code: "disruptionBudget", message: "no" }),
   ];
-  const first = tellFailures(planned, rejection("demo-1"), told);
+  const first = reportFailures(planned, rejection("demo-1"), context);
   assert.match(
     first.conditions?.[0]?.message ?? "",
     /Could not evict pod demo-1 \(disruptionBudget since 2026-02-02T00:00:00Z\)/,
   );
   assert.equal(first.conditions?.[1]?.status, "False");
   const after = (ms: number, pod: string): KVClusterStatus =>
-    tellFailures(planned, rejection(pod), { ...told, live: first, now: told.now + ms });
+    reportFailures(planned, rejection(pod), { ...context, live: first, now: context.now + ms });
   assert.deepEqual(after(299_000, "demo-1"), first, "no other words, so no write");
   assert.equal(after(301_000, "demo-2").conditions?.[1]?.status, "False", "another pod");
   const late = after(301_000, "demo-1");
@@ -69,8 +69,8 @@ test("an eviction that a budget rejects is no fault until it has lasted for five
     [late.conditions?.[1]?.status, late.conditions?.[1]?.reason],
     ["True", "ActionFailed"],
   );
-  const later = { ...told, live: late, now: told.now + 600_000 };
-  const last = tellFailures(planned, rejection("demo-1"), later);
+  const later = { ...context, live: late, now: context.now + 600_000 };
+  const last = reportFailures(planned, rejection("demo-1"), later);
   assert.deepEqual(last, late, "it stays so, in the same words");
 });
 
@@ -79,32 +79,40 @@ test("so is a leader that was asked to hand over and still leads", () => {
     conditions: [condition("Progressing", "True"), condition("Degraded", "False")],
   };
   const stays = [toFailure("hand leadership to demo-1", { code: "LEADER_UNCHANGED", message: "" })];
-  const first = tellFailures(planned, stays, told);
+  const first = reportFailures(planned, stays, context);
   assert.equal(first.conditions?.[1]?.status, "False");
-  const late = tellFailures(planned, stays, { ...told, live: first, now: told.now + 301_000 });
+  const late = reportFailures(planned, stays, {
+    ...context,
+    live: first,
+    now: context.now + 301_000,
+  });
   assert.equal(late.conditions?.[1]?.reason, "ActionFailed");
 });
 
 test("a cluster that is Degraded for a reason of its own keeps it", () => {
   const planned = { conditions: [condition("Degraded", "True")] };
-  const [degraded] = tellFailures(planned, [failure("forbidden")], told).conditions ?? [];
+  const [degraded] = reportFailures(planned, [failure("forbidden")], context).conditions ?? [];
   assert.equal(degraded?.reason, "Planned");
   assert.match(degraded?.message ?? "", /forbidden/);
 });
 
 test("a status that could not be planned tells of a failure once", () => {
-  const unplanned = { ...told, isPlanned: false };
-  const first = tellFailures({ conditions: [condition("Degraded", "True")] }, [failure("a")], told);
+  const unplanned = { ...context, isPlanned: false };
+  const first = reportFailures(
+    { conditions: [condition("Degraded", "True")] },
+    [failure("a")],
+    context,
+  );
   assert.match(first.conditions?.[0]?.message ?? "", /^As planned\. Could not grow .*\(a\)/);
-  assert.deepEqual(tellFailures(first, [failure("b")], unplanned), first);
-  const made = tellFailures({}, [failure("a")], unplanned);
-  assert.deepEqual(tellFailures(made, [failure("a")], { ...unplanned, live: made }), made);
-  const other = tellFailures(made, [failure("b")], { ...unplanned, live: made });
+  assert.deepEqual(reportFailures(first, [failure("b")], unplanned), first);
+  const made = reportFailures({}, [failure("a")], unplanned);
+  assert.deepEqual(reportFailures(made, [failure("a")], { ...unplanned, live: made }), made);
+  const other = reportFailures(made, [failure("b")], { ...unplanned, live: made });
   assert.match(other.conditions?.[0]?.message ?? "", /^Could not grow [^.]*\(b\): \S+ \S+$/);
 });
 
 test("messages are cut short", () => {
   const long = toFailure("x", Object.assign(new Error("y".repeat(5_000)), { code: "invalid" }));
-  const [degraded] = tellFailures({}, [long], told).conditions ?? [];
+  const [degraded] = reportFailures({}, [long], context).conditions ?? [];
   assert.ok((degraded?.message.length ?? 0) <= 400);
 });

@@ -73,15 +73,15 @@ export class StatusWriter {
     };
     const { generation } = metadata;
     const isPlanned = planned !== undefined;
-    const told = { live, generation, now: clock.now(), isPlanned };
-    return tellFailures(status, attempts.failures, told);
+    const context = { live, generation, now: clock.now(), isPlanned };
+    return reportFailures(status, attempts.failures, context);
   }
 
   /**
    * Events first: they say how the status changes. Killed in between, they are told again. If the
    * resource has changed meanwhile, so may have what is to be told. @throws ClusterLost
    */
-  async tell(): Promise<void> {
+  async publish(): Promise<void> {
     await this.#recordEvents();
     if (await this.#write()) return;
     await this.#parts.decision.renew();
@@ -114,9 +114,9 @@ export class StatusWriter {
   async #recordEvents(): Promise<void> {
     const { kube, decision, attempts } = this.#parts;
     for (const event of withRejections(decision.events, attempts.failures)) {
-      const said = JSON.stringify(event);
-      if (this.#recorded.has(said)) continue;
-      this.#recorded.add(said);
+      const key = JSON.stringify(event);
+      if (this.#recorded.has(key)) continue;
+      this.#recorded.add(key);
       await attempts.make(`record the event ${event.reason}`, () =>
         kube.recordEvent(decision.cluster, event),
       );
@@ -141,7 +141,7 @@ const passingCodes: ReadonlySet<string> = new Set([
   ...["CHANGE_REJECTED", "NO_LEADER", "OVERLOADED", "SHUTTING_DOWN", "STARTING"],
 ]);
 
-export interface Told {
+export interface ReportContext {
   /** As the resource has it: a condition that was True before keeps its time. */
   readonly live: KVClusterStatus;
   readonly generation: number;
@@ -156,31 +156,31 @@ export interface Told {
  * reason of its own, to which the failure is added. Passing ones are told with Progressing, if
  * something progresses.
  */
-export function tellFailures(
+export function reportFailures(
   status: KVClusterStatus,
   failures: readonly Failure[],
-  told: Told,
+  context: ReportContext,
 ): KVClusterStatus {
   const rejections = failures
     .filter(isRejection)
     .slice(0, statusLimits.rejections)
-    .map((failure) => toRejection(failure, told));
-  const lasting = failures.find((failure) => isLasting(failure, rejections, told));
+    .map((failure) => toRejection(failure, context));
+  const lasting = failures.find((failure) => isLasting(failure, rejections, context));
   const failure = lasting ?? failures[0];
   if (failure === undefined) return status;
   const text = describe(failure, rejections).slice(0, MESSAGE_CHARACTERS_MAX);
   const before = status.conditions ?? [];
   const conditions =
     lasting === undefined
-      ? appendTo(before, "Progressing", { text, ...told })
-      : degrade(before, { text, ...told });
+      ? appendTo(before, "Progressing", { text, ...context })
+      : degrade(before, { text, ...context });
   const reported = { ...status, conditions, ...(rejections.length === 0 ? {} : { rejections }) };
-  return lasting === undefined || !told.isPlanned
+  return lasting === undefined || !context.isPlanned
     ? reported
-    : withFailedAction(reported, text, told);
+    : withFailedAction(reported, text, context);
 }
 
-function toRejection({ attempted, code }: Failure, { live, now }: Told): Rejection {
+function toRejection({ attempted, code }: Failure, { live, now }: ReportContext): Rejection {
   const known = live.rejections?.find((one) => one.action === attempted && one.code === code);
   return known ?? { action: attempted, code, since: formatTime(now) };
 }
@@ -198,7 +198,11 @@ function describe(failure: Failure, rejections: readonly Rejection[]): string {
   return `Could not ${attempted} (${code}${since}): ${message}`;
 }
 
-function isLasting(failure: Failure, rejections: readonly Rejection[], { now }: Told): boolean {
+function isLasting(
+  failure: Failure,
+  rejections: readonly Rejection[],
+  { now }: ReportContext,
+): boolean {
   const rejection = rejectionOf(failure, rejections);
   if (rejection === undefined) return !passingCodes.has(failure.code);
   return now - (parseTime(rejection.since) ?? now) > REJECTED_FOR_MS;
@@ -222,14 +226,14 @@ export function withRejections(
   ];
 }
 
-interface News extends Told {
+interface Report extends ReportContext {
   readonly text: string;
 }
 
 function appendTo(
   conditions: readonly Condition[],
   type: Condition["type"],
-  { text, isPlanned }: News,
+  { text, isPlanned }: Report,
 ): readonly Condition[] {
   if (!isPlanned) return conditions;
   return conditions.map((condition) =>
@@ -239,11 +243,11 @@ function appendTo(
   );
 }
 
-function degrade(conditions: readonly Condition[], news: News): readonly Condition[] {
-  const { text, live, generation, now } = news;
+function degrade(conditions: readonly Condition[], report: Report): readonly Condition[] {
+  const { text, live, generation, now } = report;
   const known = conditions.find(({ type }) => type === "Degraded");
   const isOwn = known?.reason === ACTION_FAILED_REASON;
-  if (known?.status === "True" && !isOwn) return appendTo(conditions, "Degraded", news);
+  if (known?.status === "True" && !isOwn) return appendTo(conditions, "Degraded", report);
   const before = live.conditions?.find(({ type }) => type === "Degraded");
   const made: Condition = {
     type: "Degraded",

@@ -22,7 +22,7 @@ export function wireCluster(version = "100", spec: object = {}): object {
 
 export function clusterWith(spec: object = {}): KVCluster {
   const decoded = decodeKVCluster(wireCluster("100", spec));
-  if (decoded.type === "fault") throw new Error(decoded.why);
+  if (decoded.type === "invalid") throw new Error(decoded.why);
   return decoded.cluster;
 }
 

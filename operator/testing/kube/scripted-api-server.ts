@@ -235,11 +235,11 @@ export class ScriptedApiServer {
     const exchange = new Exchange(request, response, body);
     this.requests.push(`${exchange.method} ${exchange.path}`);
     const handler = this.#handlers.find(({ isWanted }) => isWanted(exchange));
-    if (handler === undefined) this.#handOver(exchange);
+    if (handler === undefined) this.#transferLeadership(exchange);
     else handler.take(exchange);
   }
 
-  #handOver(exchange: Exchange): void {
+  #transferLeadership(exchange: Exchange): void {
     const index = this.#takers.findIndex(({ isWanted }) => isWanted(exchange));
     const [taker] = index === -1 ? [] : this.#takers.splice(index, 1);
     if (taker === undefined) this.#arrived.push(exchange);

@@ -86,14 +86,14 @@ export function settled(inputs: DesiredInputs, others: Partial<Observed> = {}): 
   });
   const isOwned = inputs.cluster.spec.storage.retention.whenDeleted === "Delete";
   const secret = (name: string, key: string) =>
-    [name, { name, uid: name, keys: [key], isOwned, fault: null }] as const;
+    [name, { name, uid: name, keys: [key], isOwned, error: null }] as const;
   return {
     cluster: inputs.cluster,
     now: 0,
     children: new Map(children),
     mutations: new Map(),
     rejectedPods: [],
-    strangers: new Set(),
+    unmanaged: new Set(),
     configMaps: new Map(),
     secrets: new Map([
       secret("store-auth", "jwt-secret"),

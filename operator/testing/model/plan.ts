@@ -69,9 +69,9 @@ export function makeCluster(
 export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _, wants) => {
   const requestedClass = requestedClassOf(cluster);
   const hasClass = (statefulSet?.requestedClass ?? requestedClass) === requestedClass;
-  const isRight =
+  const isCurrent =
     statefulSet?.replicas === wants.replicas && statefulSet.image === wants.image && hasClass;
-  if (isRight) return { actions: [], faults: [], mutated: [] };
+  if (isCurrent) return { actions: [], errors: [], mutated: [] };
   const { name, namespace } = cluster.metadata;
   const template = { spec: { containers: [{ image: wants.image }] } };
   const claim = {
@@ -89,5 +89,5 @@ export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _
     statefulSet === null || hasClass
       ? { type: "apply", object, why: "test" }
       : { type: "orphanStatefulSet", uid: statefulSet.uid, object, why: "test" };
-  return { actions: [action], faults: [], mutated: [] };
+  return { actions: [action], errors: [], mutated: [] };
 };

@@ -75,7 +75,7 @@ export function observe(scene: Scene): Observed {
     mutations: new Map(),
     rejectedPods: [],
     secrets: secretsOf(cluster, scene),
-    strangers: new Set(),
+    unmanaged: new Set(),
     configMaps: new Map(),
     statefulSet: scene.statefulSet === null ? null : statefulSetOf(scene, pods),
     pods: present.map((i) => podOf(scene, i)),
@@ -111,7 +111,7 @@ export function secretsOf(
     neededSecrets(cluster)
       .filter(({ name }) => secretChanges[name] !== null)
       .map(({ name, key }) => {
-        const well = { name, uid: `uid-${name}`, keys: [key], isOwned: false, fault: null };
+        const well = { name, uid: `uid-${name}`, keys: [key], isOwned: false, error: null };
         return [name, { ...well, ...secretChanges[name] }];
       }),
   );
@@ -136,7 +136,7 @@ function podOf(scene: Scene, ordinal: number): ObservedPod {
     deletingUntil: null,
     restarts: 0,
     isStarted: true,
-    isMachineSilent: false,
+    isKubeletSilent: false,
     problem: null,
     image: "kv:1",
     ...scene.podChanges?.[ordinal],

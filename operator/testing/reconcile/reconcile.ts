@@ -81,7 +81,7 @@ export function podAt(ip: string): ObservedPod {
     deletingUntil: null,
     restarts: 0,
     isStarted: true,
-    isMachineSilent: false,
+    isKubeletSilent: false,
     problem: null,
     image: "kv:1",
   };
@@ -114,7 +114,7 @@ export class Ports implements KubePort, MembersPort {
   failing: Map<string, Error> = new Map();
   members: ReadonlySet<string> = new Set(["demo-0"]);
   result: StoreResult = { type: "done" };
-  surveyed: readonly NodeView[] = [responded];
+  queried: readonly NodeView[] = [responded];
 
   async #call(name: string): Promise<void> {
     this.calls.push(name);
@@ -126,7 +126,7 @@ export class Ports implements KubePort, MembersPort {
     if (mode === "fresh") await this.#call("read cluster");
     return mode === "fresh" ? this.fresh : this.cached;
   }
-  async look(cluster: KVCluster, mode = "cached"): Promise<KubeView> {
+  async observe(cluster: KVCluster, mode = "cached"): Promise<KubeView> {
     await this.#call(`look ${mode}`);
     return {
       cluster,
@@ -134,7 +134,7 @@ export class Ports implements KubePort, MembersPort {
       mutations: new Map(),
       rejectedPods: [],
       secrets: new Map(),
-      strangers: new Set(),
+      unmanaged: new Set(),
       configMaps: new Map(),
       statefulSet: this.statefulSet,
       pods: mode === "fresh" ? this.freshPods : this.cachedPods,
@@ -150,9 +150,9 @@ export class Ports implements KubePort, MembersPort {
     await this.#call("secret");
     return new Uint8Array(32);
   }
-  async survey(): Promise<readonly NodeView[]> {
+  async queryNodes(): Promise<readonly NodeView[]> {
     await this.#call("survey");
-    return this.surveyed;
+    return this.queried;
   }
   async confirmMembers(): Promise<ReadonlySet<string>> {
     await this.#call("confirm");
@@ -188,7 +188,7 @@ export function partsOf(ports: Ports, plan: (observed: Observed) => Planned): Re
     defaults: { image: "kv:1", operatorNamespace: "system", operatorLabels: {} },
     plan: (observed) => ({
       events: [],
-      story: [],
+      statusEvents: [],
       status: observed.cluster.status ?? {},
       requeueAfterMs: 30_000,
       ...plan(observed),

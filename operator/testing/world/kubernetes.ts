@@ -12,7 +12,8 @@ import type {
   RejectedPod,
 } from "../../src/model/observed.ts";
 import type { Random } from "./random.ts";
-import type { Disk, Live } from "./store.ts";
+import type { Live } from "./store.ts";
+import type { SimClaim, SimStorageClass } from "./volumes.ts";
 import { observeAnnotations } from "./volumes.ts";
 
 export interface SimPod {
@@ -45,33 +46,6 @@ export interface SimPod {
 }
 
 /** What a claim has of a storage class, and inherits from its template. */
-export type SimStorageClass = Pick<ObservedClaim, "storageClassName" | "requestedClass">;
-
-export interface SimClaim {
-  readonly name: string;
-  readonly ordinal: number;
-  readonly uid: string;
-  /** A local volume is on this Kubernetes node; null: it follows its pod. */
-  nodeName: string | null;
-  readonly isLocal: boolean;
-  requested: string;
-  /** null: it isn't bound to a volume yet. */
-  capacity: string | null;
-  /** The KVCluster owns it, so it's deleted with the KVCluster. */
-  isOwned: boolean;
-  readonly isForRestore: boolean;
-  readonly generation: number;
-  isSuperseded?: boolean;
-  salvage?: NonNullable<ObservedClaim["salvage"]>;
-  readonly storageClass?: SimStorageClass;
-  /** Only those that the operator patches in. */
-  annotations?: Readonly<Record<string, string>>;
-  /** Its PersistentVolume was deleted. The pod that uses it keeps its mount. */
-  isLost?: boolean;
-  disk: Disk | null;
-  isDeleting: boolean;
-  readonly createdAt: number;
-}
 
 export interface SimStatefulSet {
   uid: string;
@@ -127,7 +101,7 @@ export class SimKubernetes {
   /** Kubernetes node → when it went down; null: it is up. */
   readonly nodes: Map<string, number | null> = new Map();
   /** Pods from this ordinal on find no Kubernetes node. */
-  noRoomFrom = 100;
+  unschedulableFrom = 100;
   /** False: new claims stay unbound. */
   isProvisioning = true;
   now: number = Date.UTC(2026, 0, 1);
@@ -307,7 +281,7 @@ export class SimKubernetes {
       pod.problem = "Unschedulable: pod has unbound immediate PersistentVolumeClaims";
       return;
     }
-    if (isBad(pod, "huge") || pod.ordinal >= this.noRoomFrom) {
+    if (isBad(pod, "huge") || pod.ordinal >= this.unschedulableFrom) {
       pod.problem = "Unschedulable: 0/6 nodes are available: 6 Insufficient memory";
       return;
     }
@@ -389,7 +363,7 @@ export class SimKubernetes {
           deletingUntil: pod.deletingUntil,
           restarts: 0,
           isStarted: pod.isStarted,
-          isMachineSilent: pod.wasReady && !pod.isReady,
+          isKubeletSilent: pod.wasReady && !pod.isReady,
           problem: pod.problem,
           ...(pod.isStarted && pod.problem !== null ? { isSidecarProblem: true } : {}),
           image: pod.image,

@@ -42,7 +42,7 @@ export function condition({ world }: Life, type: Condition["type"]): string {
 }
 
 /** Events since the last call. */
-export function told({ operator }: Life): readonly string[] {
+export function reported({ operator }: Life): readonly string[] {
   return operator.events.splice(0).map(({ reason, note }) => `${reason}: ${note}`);
 }
 

@@ -3,17 +3,32 @@
  * calls them. Calls that would harm the store throw a `Violation`.
  */
 import assert from "node:assert/strict";
+import type { KVCluster } from "../../src/model/index.ts";
 import type { NodeView, ObservedPod } from "../../src/model/observed.ts";
 import type { StoreAction } from "../../src/model/plan/action.ts";
-import { isBad, type SimClaim, type SimPod } from "./kubernetes.ts";
+import type { SimKubernetes } from "./kubernetes.ts";
+import { isBad, type SimPod } from "./kubernetes.ts";
+import type { Random } from "./random.ts";
 import { checkMove, checkReplacement, checkScaleDown, isToMove, Violation } from "./rules.ts";
+import type { SimStore } from "./store.ts";
 import { type Disk, quorumOf } from "./store.ts";
-import type { World } from "./world.ts";
+import type { SimClaim } from "./volumes.ts";
 
 const CAUGHT_UP = 100;
 const DRAIN_MS = 30_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
+
+/** The parts of `World` that the nodes use. */
+interface World {
+  readonly cluster: KVCluster;
+  readonly kubernetes: SimKubernetes;
+  readonly store: SimStore;
+  readonly random: Random;
+  readonly now: number;
+  readonly clockErrorMs: number;
+  restartsByUs: number;
+}
 
 export class SimNodes {
   /** They don't accept its token, so it learns nothing but their readiness. */
@@ -39,13 +54,13 @@ export class SimNodes {
   }
 
   /** @param mute how likely a node's response is lost */
-  survey(pods: readonly ObservedPod[], mute: number): readonly NodeView[] {
+  queryNodes(pods: readonly ObservedPod[], unreachable: number): readonly NodeView[] {
     return pods
       .filter(({ ip }) => ip !== null)
       .map(({ name, uid }): NodeView => {
         const pod = this.#world.kubernetes.pods.find((one) => one.uid === uid);
         const isUp = pod?.isUp === true && this.#world.kubernetes.isNodeUp(pod.nodeName);
-        if (!isUp || isBad(pod, "hidden") || this.#world.random.chance(mute)) {
+        if (!isUp || isBad(pod, "hidden") || this.#world.random.chance(unreachable)) {
           return { pod: name, type: "unreachable", why: "timeout" };
         }
         const view = this.#respond(pod);
@@ -63,11 +78,11 @@ export class SimNodes {
     if (disk.isRemoved) return { ...base, ...silent, phase: "removed" };
     const known = this.#world.store.statusOf(pod.name, disk, this.#world.kubernetes.live());
     const status = isBad(pod, "isolated") ? { ...known, leader: null } : known;
-    const isGoing = pod.deletingUntil !== null || this.#world.now < pod.drainingUntil;
-    const isReady = !isGoing && this.isServing(pod);
+    const isBeingDeleted = pod.deletingUntil !== null || this.#world.now < pod.drainingUntil;
+    const isReady = !isBeingDeleted && this.isServing(pod);
     const alarms =
       disk.alarm == null ? {} : { alarms: [{ code: disk.alarm, message: disk.alarm }] };
-    return { ...base, ...alarms, phase: isGoing ? "draining" : "serving", isReady, status };
+    return { ...base, ...alarms, phase: isBeingDeleted ? "draining" : "serving", isReady, status };
   }
 
   /**

@@ -17,7 +17,7 @@ export interface PassOptions {
   /** Views that the caches are behind. */
   readonly lateBy?: number;
   /** How likely a node's response is lost. */
-  readonly mute?: number;
+  readonly unreachable?: number;
   /** How likely the operator dies after a write. */
   readonly death?: number;
   /** Mutant of the reconciler: what cannot be taken back is decided on the cache. */
@@ -39,7 +39,7 @@ export class SimOperator {
   readonly #plan: Planner;
   #options: PassOptions = {};
   #done = new Set<string>();
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
 
   constructor(world: World, plan: Planner) {
     this.#world = world;
@@ -58,25 +58,25 @@ export class SimOperator {
   #run(): void {
     const world = this.#world;
     this.#done = new Set();
-    this.#told.clear();
-    const { lateBy = 0, mute = 0, neverFresh = false } = this.#options;
-    const cached = world.lookLate(lateBy);
+    this.#reported.clear();
+    const { lateBy = 0, unreachable = 0, neverFresh = false } = this.#options;
+    const cached = world.observeLate(lateBy);
     const first = this.#decide(cached, []);
     const ok = this.#execute(first.actions.filter(isRepair));
-    const nodes = world.nodes.survey(cached.pods, mute);
+    const nodes = world.nodes.queryNodes(cached.pods, unreachable);
     let view = cached;
     let last = this.#decide(view, nodes);
     if (ok && last.actions.some((action) => !isRepair(action)) && !neverFresh) {
-      view = world.look();
+      view = world.observe();
       const fresh = nodes.filter((node) => isSamePod(node, cached, view));
       last = this.#decide(view, fresh);
       const plan = last;
-      this.#execute(plan.actions, () => this.#tell(view, fresh, plan));
-      this.#tell(view, fresh, last);
+      this.#execute(plan.actions, () => this.#publish(view, fresh, plan));
+      this.#publish(view, fresh, last);
       return;
     }
-    if (ok) this.#execute(last.actions, () => this.#tell(view, nodes, last));
-    this.#tell(view, nodes, last);
+    if (ok) this.#execute(last.actions, () => this.#publish(view, nodes, last));
+    this.#publish(view, nodes, last);
   }
 
   /** What its clock shows. */
@@ -86,10 +86,10 @@ export class SimOperator {
 
   #decide(view: KubeView, nodes: readonly NodeView[]): Plan {
     const plan = this.#plan({ ...view, nodes, now: this.#now() }, defaults);
-    for (const event of [...plan.story, ...plan.events]) {
+    for (const event of [...plan.statusEvents, ...plan.events]) {
       const key = `${event.reason} ${event.note}`;
-      if (!this.#told.has(key)) this.events.push(event);
-      this.#told.add(key);
+      if (!this.#reported.has(key)) this.events.push(event);
+      this.#reported.add(key);
     }
     const asked = plan.actions.filter(({ type }) => storeTypes.has(type));
     if (asked.length > 1) throw new Violation("two store actions in a plan");
@@ -103,12 +103,12 @@ export class SimOperator {
   }
 
   /** @param tell writes the status: a replacement is known to come before it is made */
-  #execute(actions: readonly Action[], tell: () => void = () => {}): boolean {
+  #execute(actions: readonly Action[], publish: () => void = () => {}): boolean {
     for (const action of actions) {
       const key = JSON.stringify(action);
       if (this.#done.has(key)) continue;
       this.#done.add(key);
-      if (action.type === "removeMember" && action.isReplacement) tell();
+      if (action.type === "removeMember" && action.isReplacement) publish();
       this.#maybeDie();
       try {
         this.#world.execute(action);
@@ -130,7 +130,7 @@ export class SimOperator {
     throw new Death();
   }
 
-  #tell(view: KubeView, nodes: readonly NodeView[], plan: Plan): void {
+  #publish(view: KubeView, nodes: readonly NodeView[], plan: Plan): void {
     this.#maybeDie();
     const world = this.#world;
     if (isDeepStrictEqual(plan.status, view.cluster.status ?? {})) return;

@@ -97,7 +97,7 @@ export const outages: Readonly<Record<string, (world: World) => void>> = {
   "the port is changed": (world) => mutateService(world, { ports: [{ port: 80, name: "http" }] }),
   "a resize fails": failResize,
   "pods restart, and some find no room": (world) => {
-    world.kubernetes.noRoomFrom = world.random.below(3);
+    world.kubernetes.unschedulableFrom = world.random.below(3);
     for (const pod of somePods(world)) world.kubernetes.deletePod(pod);
   },
   "volumes are lost, and no new ones are provisioned": (world) => {

@@ -1,5 +1,7 @@
 /** KVRestores in a simulated world, with the pods and the claim of their recovery. */
+
 import { at, recordsOf } from "../../src/kube/client/decode-json.ts";
+import type { KVCluster } from "../../src/model/index.ts";
 import {
   generationOfTemplate,
   INTENT_ANNOTATION,
@@ -11,11 +13,11 @@ import {
   SUBJECT_ANNOTATION,
 } from "../../src/model/index.ts";
 import { SimKubeError } from "./error.ts";
-import type { SimClaim } from "./kubernetes.ts";
+import type { SimKubernetes } from "./kubernetes.ts";
 import { Violation } from "./rules.ts";
-import type { Disk } from "./store.ts";
+import type { Disk, SimStore } from "./store.ts";
+import type { SimClaim } from "./volumes.ts";
 import { storageClassOf } from "./volumes.ts";
-import type { World } from "./world.ts";
 
 type RecoveryAction = Extract<
   KubeAction,
@@ -31,6 +33,14 @@ interface SimRecoveryPod extends ObservedRecoveryPod {
 }
 
 const RUNS_MS = 10_000;
+
+/** The parts of `World` that a recovery uses. */
+interface World {
+  readonly cluster: KVCluster;
+  readonly kubernetes: SimKubernetes;
+  readonly store: SimStore;
+  readonly now: number;
+}
 
 export class SimRecovery {
   restores: KVRestore[] = [];

@@ -187,7 +187,7 @@ export class SimStore {
   statusOf(pod: string, disk: Disk, live: readonly Live[]): ClusterStatus {
     const isLeader = this.leader === disk.nodeId;
     const leader = this.members.find(({ id }) => id === this.leader);
-    const isTold = this.leader !== null && disk.members.some(({ id }) => id === disk.nodeId);
+    const isReported = this.leader !== null && disk.members.some(({ id }) => id === disk.nodeId);
     const own = disk.members.find(({ id }) => id === disk.nodeId);
     const members = isLeader ? this.members : disk.members;
     return {
@@ -203,7 +203,7 @@ export class SimStore {
         lastIndex: isLeader ? this.commitIndex : disk.matchIndex,
         revision: disk.matchIndex,
       },
-      leader: isTold && leader !== undefined ? { id: leader.id, name: leader.name } : null,
+      leader: isReported && leader !== undefined ? { id: leader.id, name: leader.name } : null,
       members: members.map((member) => ({
         ...member,
         incarnation: member.id.toString(16).padStart(32, "0"),

@@ -1,5 +1,7 @@
 /** How the simulated API server treats the sizes and annotations of volume claims. */
+
 import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
+import type { ObservedClaim } from "../../src/model/index.ts";
 import {
   CLASS_ANNOTATION,
   compareQuantities,
@@ -9,7 +11,35 @@ import {
   parseQuantity,
 } from "../../src/model/index.ts";
 import { SimKubeError } from "./error.ts";
-import type { SimClaim, SimStorageClass } from "./kubernetes.ts";
+import type { Disk } from "./store.ts";
+
+export type SimStorageClass = Pick<ObservedClaim, "storageClassName" | "requestedClass">;
+
+export interface SimClaim {
+  readonly name: string;
+  readonly ordinal: number;
+  readonly uid: string;
+  /** A local volume is on this Kubernetes node; null: it follows its pod. */
+  nodeName: string | null;
+  readonly isLocal: boolean;
+  requested: string;
+  /** null: it isn't bound to a volume yet. */
+  capacity: string | null;
+  /** The KVCluster owns it, so it's deleted with the KVCluster. */
+  isOwned: boolean;
+  readonly isForRestore: boolean;
+  readonly generation: number;
+  isSuperseded?: boolean;
+  salvage?: NonNullable<ObservedClaim["salvage"]>;
+  readonly storageClass?: SimStorageClass;
+  /** Only those that the operator patches in. */
+  annotations?: Readonly<Record<string, string>>;
+  /** Its PersistentVolume was deleted. The pod that uses it keeps its mount. */
+  isLost?: boolean;
+  disk: Disk | null;
+  isDeleting: boolean;
+  readonly createdAt: number;
+}
 
 /** What the storage class does with a larger request. `pending`: it never finishes. */
 export type VolumeGrowth = "done" | "pending" | "rejected";

@@ -1,6 +1,6 @@
 /**
  * A simulated world: the API server with one KVCluster and its objects, the controllers and
- * kubelets behind it (`world-kubernetes.ts`), and the store's nodes (`world-nodes.ts`). Tests of
+ * kubelets behind it (`kubernetes.ts`), and the store's nodes (`nodes.ts`). Tests of
  * the planner and of the whole operator share it. Time passes only in `tick`, and `execute` checks
  * the rules.
  */
@@ -61,7 +61,7 @@ export class World {
   readonly children: Map<string, KubeObject> = new Map();
   readonly secrets: Map<string, ObservedSecret> = new Map();
   /** Secrets and claims of others that have the name of one of ours, as `KIND/NAME`. */
-  readonly strangers: Set<string> = new Set();
+  readonly unmanaged: Set<string> = new Set();
   readonly log: string[] = [];
   /** Every rule that was broken, even if the operator caught the error. */
   readonly violations: Violation[] = [];
@@ -231,7 +231,7 @@ export class World {
       // An operator adds what it remembers of its own applies.
       mutations: new Map(),
       secrets: new Map(this.secrets),
-      strangers: new Set(this.strangers),
+      unmanaged: new Set(this.unmanaged),
       configMaps: new Map(),
       statefulSet: kubernetes.observedStatefulSet(),
       pods: kubernetes.observedPods(),
@@ -248,20 +248,20 @@ export class World {
     };
   }
 
-  look(): KubeView {
+  observe(): KubeView {
     return { cluster: this.cluster, ...this.view() };
   }
 
-  /** Records the current state for `lookLate`. */
+  /** Records the current state for `observeLate`. */
   remember(): void {
     if (this.#cluster === null) return;
-    this.#history.push(this.look());
+    this.#history.push(this.observe());
     if (this.#history.length > LATE_VIEWS_MAX) this.#history.shift();
   }
 
   /** The state `by` changes ago. */
-  lookLate(by: number): KubeView {
-    return this.#history.at(-1 - by) ?? this.#history[0] ?? this.look();
+  observeLate(by: number): KubeView {
+    return this.#history.at(-1 - by) ?? this.#history[0] ?? this.observe();
   }
 
   /** Executes an action of the operator. @throws Violation, SimKubeError */
@@ -387,8 +387,8 @@ export class World {
   #checkReplicas(replicas: number): void {
     const { members } = this.store;
     const current = this.kubernetes.statefulSet?.replicas;
-    if (replicas > (current ?? members.length) && this.strangers.size > 0) {
-      throw new Violation(`a pod starts with ${[...this.strangers]} of somebody else`);
+    if (replicas > (current ?? members.length) && this.unmanaged.size > 0) {
+      throw new Violation(`a pod starts with ${[...this.unmanaged]} of somebody else`);
     }
     const ordinals = members.map(({ name }) => Number(name.slice("demo-".length)));
     const needed = Math.max(-1, ...ordinals) + 1;
@@ -411,7 +411,7 @@ export class World {
     }
     const keys = { jwtSecret: "jwt-secret", keyRing: "key-ring.json", peerSecret: "peer-secret" };
     const uid = this.kubernetes.newUid();
-    this.secrets.set(name, { name, uid, keys: [keys[contents]], isOwned, fault: null });
+    this.secrets.set(name, { name, uid, keys: [keys[contents]], isOwned, error: null });
   }
 
   #setOwned({ kind, name, isOwned }: ActionOf<"setOwned">): void {

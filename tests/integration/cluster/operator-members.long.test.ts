@@ -31,7 +31,7 @@ function podOf({ name }: TestNode, ordinal: number): ObservedPod {
     deletingUntil: null,
     restarts: 0,
     isStarted: true,
-    isMachineSilent: false,
+    isKubeletSilent: false,
     problem: null,
     image: "node",
   };
@@ -64,7 +64,7 @@ class Operator implements AsyncDisposable {
 
   async access(): Promise<StoreAccess> {
     const access = { pods: this.pods, secret: this.secret, caCerts: "" };
-    return { ...access, nodes: await this.members.survey(this.resource, access) };
+    return { ...access, nodes: await this.members.queryNodes(this.resource, access) };
   }
 
   async observe(name: string): Promise<NodeView> {
@@ -236,7 +236,7 @@ test("silent, foreign and untrusting nodes are distinguished", DEADLINE, async (
 
   const misplaced = { ...podOf(first, 0), name: "node-9" };
   const lost = new StoreMembers({ endpointOf: () => first.clientAddress });
-  const [view] = await lost.survey(operator.resource, {
+  const [view] = await lost.queryNodes(operator.resource, {
     ...{ pods: [misplaced], secret: operator.secret, caCerts: "" },
   });
   assert.deepEqual(view, {
@@ -278,7 +278,7 @@ test(
     assert.equal(operator.members.connections, 2);
     const [first] = operator.pods;
     assert.ok(first !== undefined);
-    await operator.members.survey(operator.resource, {
+    await operator.members.queryNodes(operator.resource, {
       ...(await operator.access()),
       pods: [first],
     });

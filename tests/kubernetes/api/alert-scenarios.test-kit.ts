@@ -345,7 +345,12 @@ export const operatorScenarios: readonly Scenario[] = [
     quietAt: 40,
     firesAt: 43,
   },
-  { alert: "KVClusterOperatorDeaf", ill: { [CONTACT]: growing(60, 240) }, quietAt: 6, firesAt: 9 },
+  {
+    alert: "KVClusterOperatorWatchStale",
+    ill: { [CONTACT]: growing(60, 240) },
+    quietAt: 6,
+    firesAt: 9,
+  },
   {
     alert: "KVClusterUnavailable",
     // Hibernated for ten minutes, and then its pods fail.

@@ -146,7 +146,7 @@ export class ChildrenStage {
       ...{ cluster: inputs.cluster, now: 0, children: new Map(found), secrets: new Map() },
       mutations: new Map(),
       rejectedPods: [],
-      strangers: new Set(),
+      unmanaged: new Set(),
       ...{ configMaps: new Map(), statefulSet: null, pods: [], claims: [], restorePod: null },
       ...{ restores: [], recoveryPods: [] },
       ...{ nodes: [], issuer: inputs.issuer, capabilities: inputs.capabilities },

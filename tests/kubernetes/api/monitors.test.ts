@@ -34,7 +34,7 @@ function pathOf({ apiVersion, kind, metadata }: KubeObject): string {
 async function create(name: string, spec: Json): Promise<KVCluster> {
   const response = await server().create(put(spec, ["paused"], true), name);
   const decoded = decodeKVCluster(response.type === "accepted" ? response.object : null);
-  if (decoded.type === "fault") assert.fail(decoded.why);
+  if (decoded.type === "invalid") assert.fail(decoded.why);
   return decoded.cluster;
 }
 

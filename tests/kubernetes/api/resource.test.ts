@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  judgeSchemaVersion,
+  checkSchemaVersion,
   type KVClusterStatus,
   SCHEMA_VERSION,
 } from "../../../operator/src/model/index.ts";
@@ -114,5 +114,5 @@ test("the live CRD carries the version of the schema, and suits the operator", a
   const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
   const { metadata } = await server().kube.get(path);
   assert.equal(metadata.annotations?.["kvcluster.io/crd-schema-version"], String(SCHEMA_VERSION));
-  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", metadata.annotations), null);
+  assert.equal(checkSchemaVersion("kvclusters.kvcluster.io", metadata.annotations), null);
 });

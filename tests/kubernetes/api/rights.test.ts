@@ -132,7 +132,7 @@ after(async () => {
 
 /** A store that never responds. */
 const silent: MembersPort = {
-  survey: async (_, { pods }) =>
+  queryNodes: async (_, { pods }) =>
     pods.map(({ name }) => ({ pod: name, type: "unreachable", why: "nobody is there" })),
   execute: async () => assert.fail("a store that does not respond is asked for nothing"),
   confirmMembers: async () => new Set(),
@@ -222,7 +222,7 @@ test("the operator's parts work with the chart's rights", { timeout: 300_000 }, 
     return seen?.spec.networkPolicy.enabled === false;
   });
   await settle();
-  await port.look(cluster, "fresh");
+  await port.observe(cluster, "fresh");
 });
 
 /**
@@ -246,7 +246,7 @@ test("why a quota rejects a pod is read from the Events", { timeout: 400_000 }, 
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
   await holds("it is rejected", async () => {
-    const [rejected] = (await port.look(cluster, "fresh")).rejectedPods;
+    const [rejected] = (await port.observe(cluster, "fresh")).rejectedPods;
     return rejected?.name === "store-0" && rejected.why?.includes("exceeded quota") === true;
   });
   await kubectl(removeQuota);
@@ -263,7 +263,7 @@ test("so do the actions that only a store gives cause for", { timeout: 120_000 }
   await holds("it is made again", async () => (await uidOf("pod/store-0")) !== evicted);
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
-  const { children } = await port.look(cluster, "fresh");
+  const { children } = await port.observe(cluster, "fresh");
   const set = children.get("StatefulSet/store");
   assert.ok(set !== undefined);
   const { apiVersion, kind, spec } = set;
@@ -320,7 +320,7 @@ test("so does a recovery, whose request can't be redirected", { timeout: 60_000 
   await assert.rejects(patch({ cluster: "other" }), /immutable/);
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
-  const [restore] = (await port.look(cluster, "fresh")).restores;
+  const [restore] = (await port.observe(cluster, "fresh")).restores;
   assert.deepEqual(restore?.status, { observedGeneration: -1, phase: "Pending" });
   const { name, resourceVersion } = restore.metadata;
   const status = { observedGeneration: 2, phase: "Running" } as const;

@@ -85,7 +85,7 @@ const situations: Readonly<Record<string, Situation>> = {
   "a scale-up that finds no room": {
     about: "nodes are voters; pod",
     happens: (world) => {
-      world.kubernetes.noRoomFrom = 3;
+      world.kubernetes.unschedulableFrom = 3;
       world.editSpec({ replicas: 5 });
     },
   },
@@ -109,7 +109,7 @@ const situations: Readonly<Record<string, Situation>> = {
   },
   "a Secret of somebody else": {
     about: "lacks the label",
-    before: ({ strangers }) => void strangers.add("Secret/demo-auth"),
+    before: ({ unmanaged }) => void unmanaged.add("Secret/demo-auth"),
   },
   "a mutating webhook": { about: "changed by a mutating webhook", before: mutate },
   "a forbidden Service": {

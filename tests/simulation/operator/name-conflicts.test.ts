@@ -9,18 +9,18 @@ function degradedIn({ world }: Stage): string {
   return `${status} ${reason}: ${message}`;
 }
 
-for (const stranger of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
-  test(`no pod starts with ${stranger} of somebody else, until it is gone`, async () => {
+for (const unmanagedObject of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
+  test(`no pod starts with ${unmanagedObject} of somebody else, until it is gone`, async () => {
     const stage = new Stage();
     const { world } = stage;
-    world.strangers.add(stranger);
+    world.unmanaged.add(unmanagedObject);
     world.create();
     for (let pass = 0; pass < 10; pass += 1) await stage.pass();
     assert.equal(world.kubernetes.pods.length, 0);
-    const [kind, name] = stranger.split("/");
-    const told = `True ChildrenFaulty: ${kind} ${name} lacks the label of this KVCluster`;
-    assert.ok(degradedIn(stage).startsWith(told), degradedIn(stage));
-    world.strangers.delete(stranger);
+    const [kind, name] = unmanagedObject.split("/");
+    const reported = `True Misconfigured: ${kind} ${name} lacks the label of this KVCluster`;
+    assert.ok(degradedIn(stage).startsWith(reported), degradedIn(stage));
+    world.unmanaged.delete(unmanagedObject);
     await stage.settle("the name is free");
     assert.equal(degradedIn(stage), "False AsExpected: nothing is wrong");
   });
@@ -31,7 +31,7 @@ test("a store goes on while somebody else's claim has the name that a new node n
   const { world } = stage;
   world.create();
   await stage.settle("install");
-  world.strangers.add("PersistentVolumeClaim/data-demo-4");
+  world.unmanaged.add("PersistentVolumeClaim/data-demo-4");
   world.editSpec({ replicas: 5, image: "kv:2" });
   for (let pass = 0; pass < 10; pass += 1) await stage.pass();
   assert.equal(world.view().statefulSet?.replicas, 3);

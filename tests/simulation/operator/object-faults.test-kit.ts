@@ -65,7 +65,7 @@ export function repairObjects(world: World, random: Random): void {
       uid: `${name}-back`,
       keys: [key],
       isOwned: false,
-      fault: null,
+      error: null,
     });
   }
 }

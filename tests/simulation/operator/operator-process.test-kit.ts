@@ -140,7 +140,7 @@ export class OperatorProcess {
     return {
       cluster: async (_key, mode = "cached") =>
         mode === "fresh" ? world.findCluster() : this.#cached("clusters").cluster,
-      look: async (cluster, mode = "cached") => ({ cluster, ...this.#look(mode) }),
+      observe: async (cluster, mode = "cached") => ({ cluster, ...this.#observe(mode) }),
       adminSecret: async () => (world.secrets.has("demo-auth") ? new Uint8Array(32) : null),
       recordEvent: async () => {},
       execute: (cluster, action) =>
@@ -161,16 +161,16 @@ export class OperatorProcess {
     };
   }
 
-  #look(mode: ReadMode): Omit<KubeView, "cluster"> {
+  #observe(mode: ReadMode): Omit<KubeView, "cluster"> {
     const mutations = this.#mutations.of(key);
     if (mode === "fresh") return { ...this.#world.view(), mutations };
-    const { secrets, strangers, configMaps, issuer, capabilities, certificates } =
+    const { secrets, unmanaged, configMaps, issuer, capabilities, certificates } =
       this.#world.view();
     return {
       ...(certificates === undefined ? {} : { certificates }),
       secrets,
       // Claims are looked for on a fresh read only.
-      strangers: new Set([...strangers].filter((key) => key.startsWith("Secret/"))),
+      unmanaged: new Set([...unmanaged].filter((key) => key.startsWith("Secret/"))),
       configMaps,
       issuer,
       capabilities,
@@ -189,7 +189,7 @@ export class OperatorProcess {
   #members(): MembersPort {
     const world = this.#world;
     return {
-      survey: async (_cluster, { pods }) => world.nodes.survey(pods, 0),
+      queryNodes: async (_cluster, { pods }) => world.nodes.queryNodes(pods, 0),
       execute: (_cluster, action) =>
         this.#write(
           `${action.type} ${nameOf(action)}`,

@@ -76,9 +76,9 @@ export class Stage {
       quiet = this.writes.length === before && isAtRest(last) ? quiet + 1 : 0;
       if (quiet >= QUIET_PASSES + this.#lateBy) return;
     }
-    const told = last === "killed" || last.type === "gone" ? last : { ...last, cluster: null };
+    const reported = last === "killed" || last.type === "gone" ? last : { ...last, cluster: null };
     const recent = this.writes.slice(-20).join("; ");
-    assert.fail(`${what} does not settle: ${JSON.stringify(told, null, 1)} after ${recent}`);
+    assert.fail(`${what} does not settle: ${JSON.stringify(reported, null, 1)} after ${recent}`);
   }
 }
 

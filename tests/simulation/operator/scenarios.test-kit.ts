@@ -22,7 +22,7 @@ export function loseVolume(ordinal: number): Step {
 
 /** With the key ring of the cluster that the backup came from. */
 const restoreBackup: Step = (world) => {
-  const ring = { name: "demo-keyring", keys: ["key-ring.json"], isOwned: false, fault: null };
+  const ring = { name: "demo-keyring", keys: ["key-ring.json"], isOwned: false, error: null };
   world.secrets.set(ring.name, { ...ring, uid: "uid-ring" });
   const persistentVolumeClaim = { claimName: "backups", path: "a" };
   world.create({ bootstrap: { restore: { persistentVolumeClaim, timeoutSeconds: 600 } } });
@@ -49,7 +49,7 @@ function loseSecret(name: string): Step {
 }
 
 const putBackPeerSecret: Step = ({ secrets }) => {
-  const secret = { name: PEER_SECRET, keys: ["peer-secret"], isOwned: false, fault: null };
+  const secret = { name: PEER_SECRET, keys: ["peer-secret"], isOwned: false, error: null };
   secrets.set(PEER_SECRET, { ...secret, uid: "uid-peer" });
 };
 /** Its StatefulSet has other claim templates, which nobody may change. */

@@ -114,7 +114,7 @@ test("a volume that is lost under a missing class is replaced after the correcti
 test("without room for the extra member, deleting one claim at a time moves them", async () => {
   const stage = await install();
   const { kubernetes, store } = stage.world;
-  kubernetes.noRoomFrom = 3;
+  kubernetes.unschedulableFrom = 3;
   setStorageClass(stage.world, "fast");
   await until(stage, () => isBlocked(stage));
   for (const ordinal of [2, 1, 0]) {

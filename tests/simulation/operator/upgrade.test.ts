@@ -41,7 +41,7 @@ for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1
     const stage = await installed();
     const { world } = stage;
     const { kubernetes } = world;
-    world.strangers.add(unlabelled);
+    world.unmanaged.add(unlabelled);
     growVolumes(stage);
     await passes(stage, 10);
     assert.equal(replacements(stage), 1);

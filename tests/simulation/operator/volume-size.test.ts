@@ -86,7 +86,7 @@ test("a mistyped size can be corrected until the volumes have grown", async () =
   await stage.settle("less than the volumes have");
   assert.match(
     degradedIn(stage),
-    /^ChildrenFaulty: spec.storage.size is 10Gi, but the volume of data-demo-0 has 100Gi/,
+    /^Misconfigured: spec.storage.size is 10Gi, but the volume of data-demo-0 has 100Gi/,
   );
   assert.deepEqual(requestsIn(stage), ["100Gi", "100Gi", "100Gi"]);
 });

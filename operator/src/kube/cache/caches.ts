@@ -64,7 +64,7 @@ export class Caches {
       ...{ connection, clock, random, namespaces: watchNamespaces },
       resource: resources.kvCluster,
       onChange: ({ metadata: { namespace, name } }) => onChange({ namespace, name }),
-      isNews: isMoreThanStatus,
+      isChange: isMoreThanStatus,
       ...(hooks === undefined ? {} : { hooks }),
     });
     // Their status is news, too: the next step of a recovery follows from it.

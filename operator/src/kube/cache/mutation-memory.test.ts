@@ -31,7 +31,7 @@ test("what a webhook made of an object is remembered until the cluster is gone",
   (await server.next()).reply(200, response);
   await applying;
   const countMutations = async (): Promise<number> => {
-    const looking = port.look(clusterWith());
+    const looking = port.observe(clusterWith());
     for (let secrets = 0; secrets < 6; secrets++) (await server.next()).reply(404, {});
     return (await looking).mutations.size;
   };

@@ -12,9 +12,9 @@ import type { ObjectKey } from "../client/objects.ts";
 export type OnChange = (object: LiveObject) => void;
 
 /** Whether a version of an object is to be told of after the one before it. */
-export type IsNews = (object: LiveObject, before: LiveObject) => boolean;
+export type IsChange = (object: LiveObject, before: LiveObject) => boolean;
 
-const isNewVersion: IsNews = ({ metadata }, before) =>
+const isNewVersion: IsChange = ({ metadata }, before) =>
   metadata.uid !== before.metadata.uid ||
   metadata.resourceVersion !== before.metadata.resourceVersion;
 
@@ -22,23 +22,23 @@ const isNewVersion: IsNews = ({ metadata }, before) =>
  * All but a change of the status. Of a resource whose status nobody but us writes, it would only
  * say what we know.
  */
-export const isMoreThanStatus: IsNews = (object, before) => {
-  const told = ({ metadata }: LiveObject): string => {
+export const isMoreThanStatus: IsChange = (object, before) => {
+  const reported = ({ metadata }: LiveObject): string => {
     const { uid, generation, deletionTimestamp, labels = {}, annotations = {} } = metadata;
     const texts = [labels, annotations].map((map) => Object.entries(map).sort());
     return JSON.stringify([uid, generation, deletionTimestamp, texts]);
   };
-  return told(object) !== told(before);
+  return reported(object) !== reported(before);
 };
 
 export class ObjectStore {
   readonly #namespaces = new Map<string, Map<string, LiveObject>>();
   readonly #onChange: OnChange;
-  readonly #isNews: IsNews;
+  readonly #isChange: IsChange;
 
-  constructor(onChange: OnChange, isNews: IsNews = isNewVersion) {
+  constructor(onChange: OnChange, isChange: IsChange = isNewVersion) {
     this.#onChange = onChange;
-    this.#isNews = isNews;
+    this.#isChange = isChange;
   }
 
   get size(): number {
@@ -63,7 +63,7 @@ export class ObjectStore {
     this.#namespaces.set(namespace, names);
     const before = names.get(name);
     names.set(name, object);
-    if (before !== undefined && !this.#isNews(object, before)) return;
+    if (before !== undefined && !this.#isChange(object, before)) return;
     if (before !== undefined) this.#onChange(before);
     this.#onChange(object);
   }

@@ -2,7 +2,7 @@
 import type { LiveObject } from "../client/decode-json.ts";
 import type { ObjectKey } from "../client/objects.ts";
 import type { Resource } from "../client/resources.ts";
-import { type IsNews, ObjectStore, type OnChange } from "./object-store.ts";
+import { type IsChange, ObjectStore, type OnChange } from "./object-store.ts";
 import { Reflector, type ReflectorOptions } from "./reflector.ts";
 
 export interface ResourceCacheOptions
@@ -13,7 +13,7 @@ export interface ResourceCacheOptions
   readonly namespaces: readonly string[];
   readonly onChange: OnChange;
   /** Default: each version. */
-  readonly isNews?: IsNews;
+  readonly isChange?: IsChange;
 }
 
 /** For readiness and metrics. Ages in ms; null: never. */
@@ -38,12 +38,12 @@ export class ResourceCache {
   readonly #parts: readonly Part[];
 
   constructor(options: ResourceCacheOptions) {
-    const { resource, labelSelector, namespaces, onChange, isNews, ...rest } = options;
+    const { resource, labelSelector, namespaces, onChange, isChange, ...rest } = options;
     this.#kind = resource.kind;
     this.#monotonic = options.clock.monotonic;
     const selector = labelSelector === undefined ? {} : { labelSelector };
     this.#parts = (namespaces.length === 0 ? [null] : namespaces).map((namespace) => {
-      const store = new ObjectStore(onChange, isNews);
+      const store = new ObjectStore(onChange, isChange);
       const scope = { resource, namespace, ...selector };
       return { store, reflector: new Reflector({ ...rest, scope, store }) };
     });

@@ -86,33 +86,33 @@ export function errorOfResponse(response: FailedResponse): KubeError {
   const words = textOf(said["message"]) ?? body;
   const budget = budgetIn(said);
   const all = budget === null ? words : `${words} ${budget}`;
-  const told = isConcealed ? "" : `: ${all.slice(0, MESSAGE_CHARACTERS_MAX)}`;
+  const reported = isConcealed ? "" : `: ${all.slice(0, MESSAGE_CHARACTERS_MAX)}`;
   const isForever = words.startsWith(UNTYPED_APPLY) || words.includes(MANY_BUDGETS);
   const isRejected = status === 500 && isForever;
   const plain = byReason.get(reason) ?? byStatus.get(status) ?? codeOfClass(status);
   const known = budget === null ? plain : "disruptionBudget";
   const code = isRejected ? "invalid" : known;
-  return new KubeError(code, `${asked} answered ${status} ${reason}${told}`, {
+  return new KubeError(code, `${asked} answered ${status} ${reason}${reported}`, {
     status,
     retryAfterMs: retryAfterMs(response.retryAfter, said),
   });
 }
 
 /** What rejects an eviction, with its numbers; null: it is no budget. */
-function budgetIn(said: Readonly<Record<string, unknown>>): string | null {
-  const causes = recordsOf(recordOf(said["details"])?.["causes"]);
+function budgetIn(reported: Readonly<Record<string, unknown>>): string | null {
+  const causes = recordsOf(recordOf(reported["details"])?.["causes"]);
   const cause = causes.find(({ reason }) => reason === "DisruptionBudget");
   return cause === undefined ? null : (textOf(cause["message"]) ?? "");
 }
 
 /** The error in a watch's ERROR event, whose object is a metav1.Status. */
 export function errorOfWatchEvent(asked: string, object: unknown): KubeError {
-  const said = recordOf(object) ?? {};
-  const status = numberOf(said["code"]) ?? 500;
+  const reported = recordOf(object) ?? {};
+  const status = numberOf(reported["code"]) ?? 500;
   return errorOfResponse({
     asked: `watching ${asked}`,
     status,
-    body: JSON.stringify(said),
+    body: JSON.stringify(reported),
     retryAfter: "",
     isConcealed: false,
   });
@@ -125,16 +125,16 @@ function codeOfClass(status: number): KubeErrorCode {
 
 function parseStatus(body: string): Readonly<Record<string, unknown>> {
   try {
-    const said: unknown = JSON.parse(body);
-    return isRecord(said) ? said : {};
+    const reported: unknown = JSON.parse(body);
+    return isRecord(reported) ? reported : {};
   } catch {
     // Not from the API server's own handlers: a proxy's page, or nothing. The text itself is told.
     return {};
   }
 }
 
-function retryAfterMs(header: string, said: Readonly<Record<string, unknown>>): number | null {
-  const inBody = numberOf(recordOf(said["details"])?.["retryAfterSeconds"]);
+function retryAfterMs(header: string, reported: Readonly<Record<string, unknown>>): number | null {
+  const inBody = numberOf(recordOf(reported["details"])?.["retryAfterSeconds"]);
   const seconds = /^\d{1,6}$/.test(header) ? Number(header) : inBody;
   return seconds === null || seconds === undefined ? null : seconds * 1000;
 }

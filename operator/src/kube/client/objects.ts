@@ -60,10 +60,10 @@ export async function applyObject(
 ): Promise<LiveObject> {
   const resource = resourceOf(intent);
   const { namespace, name } = intent.metadata;
-  const place = { namespace, name, ...(subresource === undefined ? {} : { subresource }) };
+  const instance = { namespace, name, ...(subresource === undefined ? {} : { subresource }) };
   const response = await connection.request({
     method: "PATCH",
-    path: pathOf(resource, place),
+    path: pathOf(resource, instance),
     query: { fieldManager: FIELD_MANAGER, force: "true" },
     contentType: APPLY,
     body: intent,

@@ -66,7 +66,7 @@ export function resourceOf(type: { readonly apiVersion: string; readonly kind: s
   return found;
 }
 
-export interface Place {
+export interface Instance {
   /** null: all namespaces (lists and watches only). */
   readonly namespace: string | null;
   readonly name?: string;
@@ -74,9 +74,9 @@ export interface Place {
 }
 
 /** The path of a collection or, with a name, of an object. */
-export function pathOf(resource: Resource, place: Place): string {
+export function pathOf(resource: Resource, instance: Instance): string {
   const group = resource.apiVersion.includes("/") ? "/apis" : "/api";
-  const { namespace, name, subresource } = place;
+  const { namespace, name, subresource } = instance;
   return [
     `${group}/${resource.apiVersion}`,
     ...(namespace === null ? [] : ["namespaces", encodeURIComponent(namespace)]),

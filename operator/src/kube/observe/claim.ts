@@ -63,7 +63,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
     ...(requestedClass === undefined ? {} : { requestedClass }),
     isDeleting: deletionTimestamp !== undefined,
     isOwned: isOwnedBy(claim.metadata, owner),
-    isDoomed: isOwnedByEarlier(claim.metadata, owner),
+    hasDeletedOwner: isOwnedByEarlier(claim.metadata, owner),
     isForRestore: claim.metadata.annotations?.[RESTORE_ANNOTATION] === owner,
     generation,
     isSuperseded: claim.metadata.labels?.[SUPERSEDED_LABEL] === "true",

@@ -34,7 +34,7 @@ import { readRejections } from "./rejected-pods.ts";
 import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 import { observeStatefulSet } from "./stateful-set.ts";
 
-export interface LookParts {
+export interface ObserveParts {
   readonly connection: KubeConnection;
   readonly caches: Caches;
   readonly issuer: TokenIssuer;
@@ -51,17 +51,17 @@ interface Raw {
   readonly restores: readonly LiveObject[];
 }
 
-export async function lookAt(
-  parts: LookParts,
+export async function observeCluster(
+  parts: ObserveParts,
   cluster: KVCluster,
   mode: ReadMode,
 ): Promise<KubeView> {
   const { name, namespace } = cluster.metadata;
   const cached = readCaches(parts, { name, namespace });
   const { connection } = parts;
-  const [raw, { secrets, strangers }, { certificates, ...others }, configMaps, certManager] =
+  const [raw, { secrets, unmanaged }, { certificates, ...others }, configMaps, certManager] =
     await Promise.all([
-      mode === "cached" ? cached : readAnew(connection, cluster, cached.children),
+      mode === "cached" ? cached : readFresh(connection, cluster, cached.children),
       readSecrets(connection, cluster),
       readCertificates(connection, cluster),
       readConfigMaps(connection, cluster),
@@ -77,14 +77,14 @@ export async function lookAt(
     known: raw.claims,
     generation: currentGeneration({ cluster, statefulSet, claims }),
   };
-  const strangeClaims =
-    mode === "cached" ? [] : await findStrangeClaims(connection, cluster, volumes);
+  const unmanagedClaims =
+    mode === "cached" ? [] : await findUnmanagedClaims(connection, cluster, volumes);
   return {
     cluster,
     children: byKindAndName([...raw.children, ...certManager.objects]),
     mutations: parts.mutations.of(cluster.metadata),
     secrets,
-    strangers: new Set([...strangers, ...others.strangers, ...strangeClaims]),
+    unmanaged: new Set([...unmanaged, ...others.unmanaged, ...unmanagedClaims]),
     configMaps,
     statefulSet,
     pods: pods.sort((a, b) => a.ordinal - b.ordinal),
@@ -111,7 +111,7 @@ function restoresOf({ metadata }: KVCluster, all: readonly unknown[]): readonly 
     );
 }
 
-function readCaches({ caches }: LookParts, key: ClusterKey): Raw {
+function readCaches({ caches }: ObserveParts, key: ClusterKey): Raw {
   const children = caches.childrenOf(key);
   return {
     statefulSet: children.find((child) => isStatefulSet(child, key.name)) ?? null,
@@ -122,7 +122,7 @@ function readCaches({ caches }: LookParts, key: ClusterKey): Raw {
   };
 }
 
-async function readAnew(
+async function readFresh(
   connection: KubeConnection,
   { metadata }: KVCluster,
   cachedChildren: readonly LiveObject[],
@@ -176,14 +176,14 @@ async function readConfigMaps(
 interface FoundSecrets {
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
   /** `KIND/NAME` */
-  readonly strangers: readonly string[];
+  readonly unmanaged: readonly string[];
 }
 
 /** By name, for the operator may not list Secrets. */
 async function readSecrets(connection: KubeConnection, cluster: KVCluster): Promise<FoundSecrets> {
   const { namespace } = cluster.metadata;
   const secrets = new Map<string, ObservedSecret>();
-  const strangers: string[] = [];
+  const unmanaged: string[] = [];
   const read = async ({ name, key, contents }: NeededSecret): Promise<void> => {
     const target = { resource: resources.secret, key: { namespace, name } };
     const secret = await readObject(connection, target, { isConcealed: true });
@@ -194,14 +194,14 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
       labelOf(secret, CLUSTER_LABEL) === cluster.metadata.name ||
       isOwnedBy(secret.metadata, cluster.metadata.uid);
     if (isOurs) secrets.set(name, observeSecret(secret, cluster, key));
-    else strangers.push(`${resources.secret.kind}/${name}`);
+    else unmanaged.push(`${resources.secret.kind}/${name}`);
   };
   await Promise.all(neededSecrets(cluster).map(read));
-  return { secrets, strangers };
+  return { secrets, unmanaged };
 }
 
 /** Claims that nodes would mount by name though they lack our label. */
-async function findStrangeClaims(
+async function findUnmanagedClaims(
   connection: KubeConnection,
   { metadata: { name, namespace }, spec, status }: KVCluster,
   { known, generation }: { readonly known: readonly LiveObject[]; readonly generation: number },

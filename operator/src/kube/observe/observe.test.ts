@@ -62,7 +62,7 @@ test("a running pod is observed with all that plan reads", () => {
     deletingUntil: null,
     restarts: 2,
     isStarted: true,
-    isMachineSilent: false,
+    isKubeletSilent: false,
     problem: null,
     image: "kv:2",
     createdAt: Date.parse("2026-01-01T00:00:00Z"),
@@ -77,9 +77,9 @@ test("a pod that only the node controller calls not ready is on a machine that i
       { type: "ContainersReady", status: containers },
     ],
   });
-  assert.equal(podWith(conditions("False", "True"))?.isMachineSilent, true);
-  assert.equal(podWith(conditions("False", "False"))?.isMachineSilent, false);
-  assert.equal(podWith(conditions("True", "True"))?.isMachineSilent, false);
+  assert.equal(podWith(conditions("False", "True"))?.isKubeletSilent, true);
+  assert.equal(podWith(conditions("False", "False"))?.isKubeletSilent, false);
+  assert.equal(podWith(conditions("True", "True"))?.isKubeletSilent, false);
 });
 
 test("a crashing sidecar is named, and distinguished from a crashing node", () => {
@@ -207,7 +207,7 @@ test("a claim is observed with its sizes and whose it is", () => {
     capacity: "1Gi",
     isDeleting: false,
     isOwned: true,
-    isDoomed: false,
+    hasDeletedOwner: false,
     isForRestore: false,
     generation: 1,
     isSuperseded: false,
@@ -215,9 +215,9 @@ test("a claim is observed with its sizes and whose it is", () => {
     createdAt: Date.parse("2026-01-01T00:00:00Z"),
   });
   const other = claim({ ownerReferences: [{ ...owner, uid: "uid-of-an-earlier-store" }] });
-  assert.deepEqual([other?.isOwned, other?.isDoomed], [false, true]);
+  assert.deepEqual([other?.isOwned, other?.hasDeletedOwner], [false, true]);
   const backup = claim({ ownerReferences: [{ ...owner, kind: "Backup", uid: "uid-of-b" }] });
-  assert.equal(backup?.isDoomed, false);
+  assert.equal(backup?.hasDeletedOwner, false);
   assert.equal(claim({ deletionTimestamp: "2026-01-01T01:00:00Z" })?.isDeleting, true);
 });
 

@@ -11,7 +11,7 @@ export function observeOwnership(secret: LiveObject, cluster: KVCluster): Observ
   return {
     name: secret.metadata.name,
     isOwned: isOwnedBy(secret.metadata, cluster.metadata.uid),
-    isDoomed: isOwnedByEarlier(secret.metadata, cluster.metadata.uid),
+    hasDeletedOwner: isOwnedByEarlier(secret.metadata, cluster.metadata.uid),
     lacks: differencesFrom(keptMetadata(cluster, secret), secret),
   };
 }

@@ -54,7 +54,7 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     restarts: numberOf(container?.["restartCount"]) ?? 0,
     isStarted: container?.["started"] === true,
     // The node controller changes Ready only; a kubelet keeps the two conditions equal.
-    isMachineSilent:
+    isKubeletSilent:
       ready?.["status"] === "False" &&
       conditionOf(status, "ContainersReady")?.["status"] === "True",
     problem,
@@ -80,7 +80,7 @@ function conditionOf(status: unknown, type: string): JsonRecord | undefined {
  */
 export function problemOf(status: unknown, main?: string): string | null {
   const whole = textOf(at(status, "reason"));
-  if (whole) return told(whole, at(status, "message"));
+  if (whole) return reported(whole, at(status, "message"));
   const containers = [
     ...recordsOf(at(status, "initContainerStatuses")),
     ...recordsOf(at(status, "containerStatuses")),
@@ -93,7 +93,7 @@ export function problemOf(status: unknown, main?: string): string | null {
   }
   const scheduled = conditionOf(status, "PodScheduled");
   return scheduled?.["status"] === "False"
-    ? told(textOf(scheduled["reason"]) ?? "Unschedulable", scheduled["message"])
+    ? reported(textOf(scheduled["reason"]) ?? "Unschedulable", scheduled["message"])
     : null;
 }
 
@@ -102,14 +102,14 @@ function containerProblem(container: JsonRecord): string | null {
   const reason = textOf(at(waiting, "reason"));
   const lastExitCode = numberOf(at(container, "lastState", "terminated", "exitCode"));
   if (lastExitCode !== null && (reason === CRASH_LOOP || isCrashLoop(container))) {
-    return told(CRASH_LOOP, `exit code ${lastExitCode}`);
+    return reported(CRASH_LOOP, `exit code ${lastExitCode}`);
   }
-  if (reason && !USUAL.has(reason)) return told(reason, at(waiting, "message"));
+  if (reason && !USUAL.has(reason)) return reported(reason, at(waiting, "message"));
   const ended = at(container, "state", "terminated");
   const exitCode = numberOf(at(ended, "exitCode"));
   // An init container that has done its work is no problem.
   if (exitCode === null || exitCode === 0) return null;
-  return told(textOf(at(ended, "reason")) ?? "Error", `exit code ${exitCode}`);
+  return reported(textOf(at(ended, "reason")) ?? "Error", `exit code ${exitCode}`);
 }
 
 /**
@@ -124,7 +124,7 @@ function isCrashLoop(container: JsonRecord): boolean {
   return finishedAt - startedAt < SHORT_RUN_MS;
 }
 
-function told(reason: string, message: unknown): string {
+function reported(reason: string, message: unknown): string {
   const words = textOf(message) ?? "";
   return words === "" ? reason : `${reason}: ${words.slice(0, MESSAGE_CHARACTERS_MAX)}`;
 }

@@ -60,13 +60,13 @@ async function readEvents(
 }
 
 /** `create Pod store-0 in StatefulSet store failed error: …`; the same for the pod's claim. */
-const TOLD = / Pod (\S+) in StatefulSet \S+ (?:failed error: (.*)|successful)$/s;
+const REPORTED = / Pod (\S+) in StatefulSet \S+ (?:failed error: (.*)|successful)$/s;
 
 /** Null when the last attempt succeeded, so that the pod was there, or when nothing is known. */
 function rejectionOf(pod: string, events: readonly LiveObject[]): RejectedPod | null {
   const attempts = events
     .flatMap((event) => {
-      const [, name, error] = TOLD.exec(textOf(event["note"]) ?? "") ?? [];
+      const [, name, error] = REPORTED.exec(textOf(event["note"]) ?? "") ?? [];
       const isCreation = /^(Failed|Successful)Create$/.test(textOf(event["reason"]) ?? "");
       return isCreation && name === pod ? [{ error: error ?? null, ...timesOf(event) }] : [];
     })

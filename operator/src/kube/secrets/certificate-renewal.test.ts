@@ -12,7 +12,7 @@ import { type ObservedCertificates, serviceHosts } from "../../model/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { resources } from "../client/resources.ts";
 import { renewCertificates } from "./certificate-renewal.ts";
-import { findCertificateFault, readCertificates } from "./certificate-secrets.ts";
+import { readCertificates, validateCertificate } from "./certificate-secrets.ts";
 
 const DAY = 86_400_000;
 const hosts = ["store.example.com", "*.internal"];
@@ -55,13 +55,13 @@ async function shakeHands(secrets: Secrets, ca: string, host: string): Promise<s
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const socket = connect({ port, host: "127.0.0.1", ca, servername: host });
-  const said = await once(socket, "secureConnect").then(
+  const reported = await once(socket, "secureConnect").then(
     () => "trusted",
     (error: NodeJS.ErrnoException) => error.code ?? error.message,
   );
   socket.destroy();
   server.close();
-  return said;
+  return reported;
 }
 
 test("every client of a store trusts its certificate, and that of no other store", async (t) => {
@@ -203,7 +203,7 @@ test("the CA and the certificates have an owner only if whenDeleted is Delete", 
     // Retention also applies to a certificate that is no longer used.
     const withoutTls = clusterWith({ storage, tls: { mode: "Disabled" } });
     const { certificates } = await readCertificates(secrets.connection, withoutTls);
-    const expected = { isOwned: whenDeleted === "Delete", isDoomed: false, lacks: [] };
+    const expected = { isOwned: whenDeleted === "Delete", hasDeletedOwner: false, lacks: [] };
     assert.deepEqual(
       certificates.secrets,
       ["ca", "peer-certificates", "certificate"].map((suffix) => ({
@@ -220,9 +220,11 @@ test("a Secret that a deleted KVCluster still owns is recognized", async (t) => 
   const { metadata } = secrets.all.get("store-certificate") ?? assert.fail("there is one");
   const owner = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
   metadata["ownerReferences"] = [{ ...owner, uid: "earlier" }];
-  const doomed = (await secrets.observe()).secrets?.filter(({ isDoomed }) => isDoomed);
+  const atRisk = (await secrets.observe()).secrets?.filter(
+    ({ hasDeletedOwner }) => hasDeletedOwner,
+  );
   assert.deepEqual(
-    doomed?.map(({ name }) => name),
+    atRisk?.map(({ name }) => name),
     ["store-certificate"],
   );
 });
@@ -261,8 +263,8 @@ test("a Secret of others stays as it is", async (t) => {
     code: "invalid",
     message: "Secret/store-certificate is somebody else's",
   });
-  const { strangers } = await readCertificates(secrets.connection, cluster);
-  assert.deepEqual(strangers, ["Secret/store-certificate"]);
+  const { unmanaged } = await readCertificates(secrets.connection, cluster);
+  assert.deepEqual(unmanaged, ["Secret/store-certificate"]);
   assert.equal(secrets.all.size, 1);
 });
 
@@ -271,23 +273,23 @@ test("a certificate of the user's own is checked before nodes get it", async () 
   const other = await createCa("mine", validForDays(1));
   const pair = await issueCertificate(ca, serviceHosts(cluster), validForDays(1));
   const narrow = await issueCertificate(ca, ["store.shop.svc"], validForDays(1));
-  const faultOf = (changes: Readonly<Record<string, string>>): string | null => {
+  const errorOf = (changes: Readonly<Record<string, string>>): string | null => {
     const data = { "tls.crt": pair.cert, "tls.key": pair.key, "ca.crt": ca.cert };
     const encoded = Object.entries({ ...data, ...changes }).map(([k, text]) => [k, base64(text)]);
     const secret = live(resources.secret, "mine", { data: Object.fromEntries(encoded) });
-    return findCertificateFault(secret, cluster);
+    return validateCertificate(secret, cluster);
   };
-  assert.equal(faultOf({}), null);
-  assert.equal(faultOf({ "ca.crt": "" }), "it has no key ca.crt");
+  assert.equal(errorOf({}), null);
+  assert.equal(errorOf({ "ca.crt": "" }), "it has no key ca.crt");
   const onlyCertificates = "ca.crt must have certificates in PEM and nothing else";
-  assert.equal(faultOf({ "ca.crt": ca.cert + ca.key }), onlyCertificates);
+  assert.equal(errorOf({ "ca.crt": ca.cert + ca.key }), onlyCertificates);
   const unsigned = "tls.crt isn't signed by a CA in ca.crt";
-  assert.equal(faultOf({ "ca.crt": other.cert }), unsigned);
-  assert.equal(faultOf({ "ca.crt": other.cert + ca.cert }), null);
-  assert.equal(faultOf({ "tls.crt": "none" }), "tls.crt is no certificate in PEM");
-  assert.equal(faultOf({ "tls.key": narrow.key }), "tls.key isn't the key of tls.crt");
+  assert.equal(errorOf({ "ca.crt": other.cert }), unsigned);
+  assert.equal(errorOf({ "ca.crt": other.cert + ca.cert }), null);
+  assert.equal(errorOf({ "tls.crt": "none" }), "tls.crt is no certificate in PEM");
+  assert.equal(errorOf({ "tls.key": narrow.key }), "tls.key isn't the key of tls.crt");
   assert.equal(
-    faultOf({ "tls.crt": narrow.cert, "tls.key": narrow.key }),
+    errorOf({ "tls.crt": narrow.cert, "tls.key": narrow.key }),
     "tls.crt doesn't name the host *.store-peers.shop.svc",
   );
 });

@@ -30,7 +30,7 @@ import {
   memberKey,
   type OwnSecrets,
   readOwnSecrets,
-  strangersAmong,
+  unmanagedAmong,
 } from "./certificate-secrets.ts";
 
 interface Signer extends CertificatePair {
@@ -48,8 +48,9 @@ export async function renewCertificates(
   now: number,
 ): Promise<void> {
   const secrets = await readOwnSecrets(connection, cluster);
-  const [stranger] = strangersAmong(cluster, secrets);
-  if (stranger !== undefined) throw new KubeError("invalid", `${stranger} is somebody else's`);
+  const [unmanagedObject] = unmanagedAmong(cluster, secrets);
+  if (unmanagedObject !== undefined)
+    throw new KubeError("invalid", `${unmanagedObject} is somebody else's`);
   const renewal = planRenewal(factsOf(cluster, secrets), renewalWants(cluster, now));
   if (renewal === null) return;
   const known = caCertsIn(secrets);

@@ -137,7 +137,7 @@ function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): bool
 }
 
 /** Where a certificate is, and what it should name. */
-interface Place {
+interface Instance {
   readonly name: string;
   /** Without `.crt` and `.key`. */
   readonly file: string;
@@ -147,7 +147,7 @@ interface Place {
 /** None without a key that fits, and without CAs that let a node start. */
 function observe(
   secret: LiveObject | null,
-  { name, file, hosts }: Place,
+  { name, file, hosts }: Instance,
   caCerts: readonly Ca[],
 ): readonly ObservedCertificate[] {
   const parsed = parse(textIn(secret, `${file}.crt`));
@@ -179,8 +179,8 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
     certificates: [
       ...observe(secrets.certificate, clients, caCerts),
       ...memberNames(cluster).flatMap((name) => {
-        const place = { name, file: name, hosts: memberHosts(cluster, name) };
-        return observe(secrets.peers, place, caCerts);
+        const instance = { name, file: name, hosts: memberHosts(cluster, name) };
+        return observe(secrets.peers, instance, caCerts);
       }),
     ],
     ...formerKeysOf(secrets),
@@ -190,7 +190,7 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
 export interface FoundCertificates {
   readonly certificates: ObservedCertificates;
   /** Secrets of others that have the names of ours: `KIND/NAME`. */
-  readonly strangers: readonly string[];
+  readonly unmanaged: readonly string[];
 }
 
 export async function readCertificates(
@@ -202,19 +202,19 @@ export async function readCertificates(
     readOwnSecrets(connection, cluster),
     readUnusedCertificate(connection, cluster),
   ]);
-  const strangers = strangersAmong(cluster, secrets);
+  const unmanaged = unmanagedAmong(cluster, secrets);
   const generated = [...foundOf(secrets), ...unused].filter((one) => isGenerated(cluster, one));
   const own = {
     ...factsOf(cluster, secrets),
     secrets: generated.map((one) => observeOwnership(one, cluster)),
   };
-  if (!hasForeignCertificate(cluster)) return { certificates: own, strangers };
+  if (!hasForeignCertificate(cluster)) return { certificates: own, unmanaged };
   const secret = await readSecret(connection, cluster, certificateSecretName(cluster));
   const caCerts = certificatesIn(textIn(secret, "ca.crt")).map(String).join("");
   const caCertsText = caCerts + (isOperators ? own.caCertsText : "");
   const foreign = observe(secret, { name: FOREIGN_CERTIFICATE, file: "tls", hosts: [] }, []);
   const certificates = [...foreign, ...own.certificates];
-  return { certificates: { ...own, caCertsText, certificates }, strangers };
+  return { certificates: { ...own, caCertsText, certificates }, unmanaged };
 }
 
 /** The operator's certificate stays when `tls.mode` changes, and retention still applies to it. */
@@ -262,7 +262,7 @@ export async function readOwnSecrets(
 }
 
 /** `KIND/NAME` */
-export function strangersAmong({ metadata }: KVCluster, secrets: OwnSecrets): readonly string[] {
+export function unmanagedAmong({ metadata }: KVCluster, secrets: OwnSecrets): readonly string[] {
   return foundOf(secrets)
     .filter((secret) => labelOf(secret, CLUSTER_LABEL) !== metadata.name)
     .map((secret) => `${secret.kind}/${secret.metadata.name}`);
@@ -284,7 +284,7 @@ function isTrusted(
 }
 
 /** Why nodes or clients could not use a certificate of the user's own; null when they can. */
-export function findCertificateFault(secret: LiveObject, cluster: KVCluster): string | null {
+export function validateCertificate(secret: LiveObject, cluster: KVCluster): string | null {
   const missing = ["tls.key", "ca.crt"].find((key) => textIn(secret, key) === "");
   if (missing !== undefined) return `it has no key ${missing}`;
   const [certificate, ...sent] = certificatesIn(textIn(secret, "tls.crt"));

@@ -22,8 +22,8 @@ function withKey(key: string, text: string): LiveObject {
   return live(resources.secret, "s", { data: { [key]: base64(text) } });
 }
 
-function faultOf(secret: LiveObject, key: string): string | null {
-  return observeSecret(secret, clusterWith(), key).fault;
+function errorOf(secret: LiveObject, key: string): string | null {
+  return observeSecret(secret, clusterWith(), key).error;
 }
 
 test("each generated Secret is one that nodes can use, and none is like another", () => {
@@ -34,7 +34,7 @@ test("each generated Secret is one that nodes can use, and none is like another"
   ] as const;
   for (const [contents, key] of cases) {
     const secret = make(contents);
-    assert.equal(faultOf(secret, key), null);
+    assert.equal(errorOf(secret, key), null);
     assert.deepEqual(observeSecret(secret, clusterWith(), key).keys, [key]);
     assert.notEqual(at(secret, "data", key), at(make(contents), "data", key));
   }
@@ -70,29 +70,29 @@ test("bytes are read as the node reads the file: without one line end", () => {
 });
 
 test("secrets that are missing or too short are faults that do not quote them", () => {
-  assert.equal(faultOf(withKey("other", "x"), "jwt-secret"), "it has no key jwt-secret");
-  const fault = faultOf(withKey("jwt-secret", "hunter2"), "jwt-secret");
-  assert.equal(fault, "jwt-secret has 7 bytes, at least 32 are needed");
+  assert.equal(errorOf(withKey("other", "x"), "jwt-secret"), "it has no key jwt-secret");
+  const error = errorOf(withKey("jwt-secret", "hunter2"), "jwt-secret");
+  assert.equal(error, "jwt-secret has 7 bytes, at least 32 are needed");
 });
 
 test("a peer secret may have the new and the old secret, each on its line", () => {
-  const fault = (text: string): string | null =>
-    faultOf(withKey("peer-secret", text), "peer-secret");
+  const error = (text: string): string | null =>
+    errorOf(withKey("peer-secret", text), "peer-secret");
   const secret = "s".repeat(32);
-  assert.equal(fault(`${secret}\n`), null);
-  assert.equal(fault(`${secret}\n${secret}\n`), null);
-  assert.equal(fault(`${secret}\nshort\n`), "peer-secret has 5 bytes, at least 32 are needed");
-  assert.match(fault(`${secret}\n${secret}\n${secret}`) ?? "", /has 3 secrets, one or two/);
-  assert.equal(fault(`\x01${secret}\nshort`), null, "random bytes are one secret");
+  assert.equal(error(`${secret}\n`), null);
+  assert.equal(error(`${secret}\n${secret}\n`), null);
+  assert.equal(error(`${secret}\nshort\n`), "peer-secret has 5 bytes, at least 32 are needed");
+  assert.match(error(`${secret}\n${secret}\n${secret}`) ?? "", /has 3 secrets, one or two/);
+  assert.equal(error(`\x01${secret}\nshort`), null, "random bytes are one secret");
 });
 
 test("key rings that the node would reject are faults that do not quote them", () => {
   const key = Buffer.alloc(32, "K").toString("base64");
   const ring = { version: 1, id: "ring", active: "k1", keys: { k1: key } };
-  const fault = (text: string): string | null =>
-    faultOf(withKey("key-ring.json", text), "key-ring.json");
-  assert.equal(fault(JSON.stringify(ring)), null);
-  assert.equal(fault(`version: 1\nid: ring\nactive: k1\nkeys:\n  k1: ${key}\n`), null);
+  const error = (text: string): string | null =>
+    errorOf(withKey("key-ring.json", text), "key-ring.json");
+  assert.equal(error(JSON.stringify(ring)), null);
+  assert.equal(error(`version: 1\nid: ring\nactive: k1\nkeys:\n  k1: ${key}\n`), null);
   const bad: readonly (readonly [string, RegExp])[] = [
     ["", /neither JSON nor YAML/],
     ["{", /neither JSON nor YAML/],
@@ -106,8 +106,8 @@ test("key rings that the node would reject are faults that do not quote them", (
     [JSON.stringify({ ...ring, keys: { k1: key, k2: key.slice(4) } }), /key 2 is not the base64/],
   ];
   for (const [text, pattern] of bad) {
-    const told = fault(text) ?? "";
-    assert.match(told, pattern);
-    assert.ok(!told.includes(key.slice(0, 8)), told);
+    const reported = error(text) ?? "";
+    assert.match(reported, pattern);
+    assert.ok(!reported.includes(key.slice(0, 8)), reported);
   }
 });

@@ -16,8 +16,8 @@ import {
 import { at, isRecord, type LiveObject, ownersOf, textOf } from "../client/decode-json.ts";
 import { resources } from "../client/resources.ts";
 import { observeOwnership } from "../observe/ownership.ts";
-import { findCertificateFault } from "./certificate-secrets.ts";
-import { findRingFault, generateKeyRing, KEY_RING_KEY, observeKeyRing } from "./key-ring.ts";
+import { validateCertificate } from "./certificate-secrets.ts";
+import { generateKeyRing, KEY_RING_KEY, observeKeyRing, validateKeyRing } from "./key-ring.ts";
 
 type Contents = CreateSecretAction["contents"];
 
@@ -75,8 +75,8 @@ export function observeSecret(secret: LiveObject, cluster: KVCluster, key: strin
     uid: secret.metadata.uid,
     keys: isRecord(data) ? Object.keys(data).sort() : [],
     ...(ring === null ? {} : { keyRing: ring }),
-    fault:
-      findFault(secret, key) ?? (key === "tls.crt" ? findCertificateFault(secret, cluster) : null),
+    error:
+      findError(secret, key) ?? (key === "tls.crt" ? validateCertificate(secret, cluster) : null),
   };
 }
 
@@ -92,11 +92,11 @@ function observeRing(secret: LiveObject): ObservedKeyRing | null {
 }
 
 /** Why nodes could not start with it; null when they can. */
-function findFault(secret: LiveObject, key: string): string | null {
+function findError(secret: LiveObject, key: string): string | null {
   const bytes = secretBytes(secret, key);
   if (bytes === null) return `it has no key ${key}`;
-  if (key === secretKeys.keyRing) return findRingFault(new TextDecoder().decode(bytes));
-  if (key === secretKeys.peerSecret) return findPeerFault(bytes, key);
+  if (key === secretKeys.keyRing) return validateKeyRing(new TextDecoder().decode(bytes));
+  if (key === secretKeys.peerSecret) return validatePeerSecret(bytes, key);
   // The header for the download of a backup can be anything.
   if (key !== secretKeys.jwtSecret) return null;
   return findShort([bytes], key);
@@ -109,7 +109,7 @@ function findShort(secrets: readonly Uint8Array[], key: string): string | null {
 }
 
 /** One secret, or during a rotation the new and the old one, each on a line of its own. */
-function findPeerFault(bytes: Uint8Array, key: string): string | null {
+function validatePeerSecret(bytes: Uint8Array, key: string): string | null {
   const text = Buffer.from(bytes).toString("latin1");
   // Random bytes are one secret, whatever line breaks they hold.
   if (!/^[\x20-\x7e\r\n]*$/.test(text)) return findShort([bytes], key);

@@ -8,10 +8,10 @@ import {
 } from "../../../testing/kube/scripted-api-server.ts";
 import {
   changeKeyRing,
-  findRingFault,
   generateKeyRing,
   type KeyAction,
   observeKeyRing,
+  validateKeyRing,
 } from "./key-ring.ts";
 
 interface Ring {
@@ -48,7 +48,7 @@ test("a new key becomes the active one, and the others stay until they are delet
   };
   const about = { secret: "store-keyring", activeKey: active };
   const rotated = await change(first, { type: "rotateKey", ...about });
-  assert.equal(findRingFault(rotated), null);
+  assert.equal(validateKeyRing(rotated), null);
   const ring: Ring = JSON.parse(rotated);
   assert.deepEqual([ring.id, ring.keys[active]], [id, keys[active]]);
   assert.notEqual(ring.active, active);
@@ -63,7 +63,7 @@ test("a new key becomes the active one, and the others stay until they are delet
 
 test("keys that a key service has encrypted are taken, and recognized", () => {
   const wrapped = JSON.stringify({ version: 1, id, active, keys: { [active]: "kms-v2:Cg==" } });
-  assert.equal(findRingFault(wrapped), null);
+  assert.equal(validateKeyRing(wrapped), null);
   const known = { active, keys: [active], createdAt: 5 };
   assert.deepEqual(observeKeyRing(wrapped, 5), { ...known, isWrapped: true });
   assert.deepEqual(observeKeyRing(first, 5), { ...known, isWrapped: false });

@@ -45,13 +45,13 @@ export function generateKeyRing(): string {
 }
 
 /** What the node would reject, in the node's order; never quotes what may be a key. */
-export function findRingFault(text: string): string | null {
+export function validateKeyRing(text: string): string | null {
   const ring = parseRing(text);
-  const fault = ring === null ? " is neither JSON nor YAML with a mapping" : faultOf(ring);
-  return fault === null ? null : `${KEY_RING_KEY}${fault}`;
+  const error = ring === null ? " is neither JSON nor YAML with a mapping" : errorOf(ring);
+  return error === null ? null : `${KEY_RING_KEY}${error}`;
 }
 
-function faultOf(ring: Readonly<Record<string, unknown>>): string | null {
+function errorOf(ring: Readonly<Record<string, unknown>>): string | null {
   const known = ["version", "id", "active", "keys"];
   if (Object.keys(ring).some((field) => !known.includes(field))) {
     return " has an unknown field beside version, id, active, keys";
@@ -84,7 +84,7 @@ function parseRing(text: string): Readonly<Record<string, unknown>> | null {
 
 /** @returns null for one that nodes would reject */
 function readRing(text: string): KeyRing | null {
-  const ring = findRingFault(text) === null ? parseRing(text) : null;
+  const ring = validateKeyRing(text) === null ? parseRing(text) : null;
   if (ring === null || !isRecord(ring["keys"])) return null;
   const keys = Object.entries(ring["keys"]).map(([id, key]) => [id, textOf(key) ?? ""]);
   const [id = "", active = ""] = [ring["id"], ring["active"]].map((one) => textOf(one) ?? "");

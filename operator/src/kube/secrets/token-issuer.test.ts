@@ -98,8 +98,8 @@ test("API servers with different issuers cause one change, not one a reading", a
   const bench = await start(t);
   const issuers = (): unknown => Object(bench.issuer.view).issuers;
   const keys = [{ kid: "a" }];
-  for (let look = 0; look < 6; look++) {
-    await reading(bench, keys, look % 2 === 0 ? "https://old" : "https://new");
+  for (let observe = 0; observe < 6; observe++) {
+    await reading(bench, keys, observe % 2 === 0 ? "https://old" : "https://new");
   }
   assert.deepEqual([issuers(), bench.changes()], [["https://new", "https://old"], 2]);
   bench.clock.advance(86_400_000 - 1);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { judgeSchemaVersion, SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "./crd.ts";
+import { checkSchemaVersion, SCHEMA_VERSION, SCHEMA_VERSION_ANNOTATION } from "./crd.ts";
 import type { Json } from "./json.ts";
 import { rootStructure } from "./schema.ts";
 
 function judge(version: string): string | undefined {
-  return judgeSchemaVersion("kvclusters.kvcluster.io", { [SCHEMA_VERSION_ANNOTATION]: version })
+  return checkSchemaVersion("kvclusters.kvcluster.io", { [SCHEMA_VERSION_ANNOTATION]: version })
     ?.code;
 }
 
@@ -17,15 +17,15 @@ test("a CRD of the same or a newer version is good enough", () => {
 });
 
 test("an older CRD is rejected, with what to do", () => {
-  const fault = judgeSchemaVersion(
+  const error = checkSchemaVersion(
     "kvclusters.kvcluster.io",
     { [SCHEMA_VERSION_ANNOTATION]: "9" },
     10,
   );
-  assert.equal(fault?.code, "CRD_OLD");
-  assert.match(fault?.message ?? "", /has schema version 9, .* needs 10 or more: apply the CRD/);
+  assert.equal(error?.code, "CRD_OLD");
+  assert.match(error?.message ?? "", /has schema version 9, .* needs 10 or more: apply the CRD/);
   assert.equal(
-    judgeSchemaVersion("kvclusters.kvcluster.io", { [SCHEMA_VERSION_ANNOTATION]: "10" }, 9),
+    checkSchemaVersion("kvclusters.kvcluster.io", { [SCHEMA_VERSION_ANNOTATION]: "10" }, 9),
     null,
   );
 });
@@ -35,12 +35,12 @@ test("a CRD without a version is rejected", () => {
   for (const version of ["", "one", "1.5", "-1", "1 ", "01"]) {
     assert.equal(judge(version), "CRD_UNVERSIONED", version);
   }
-  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", undefined)?.code, "CRD_UNVERSIONED");
+  assert.equal(checkSchemaVersion("kvclusters.kvcluster.io", undefined)?.code, "CRD_UNVERSIONED");
   const development = { "kvcluster.io/schema-version": "10" };
-  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", development)?.code, "CRD_UNVERSIONED");
-  assert.equal(judgeSchemaVersion("kvclusters.kvcluster.io", {})?.code, "CRD_UNVERSIONED");
+  assert.equal(checkSchemaVersion("kvclusters.kvcluster.io", development)?.code, "CRD_UNVERSIONED");
+  assert.equal(checkSchemaVersion("kvclusters.kvcluster.io", {})?.code, "CRD_UNVERSIONED");
   assert.match(
-    judgeSchemaVersion("kvclusters.kvcluster.io", {})?.message ?? "",
+    checkSchemaVersion("kvclusters.kvcluster.io", {})?.message ?? "",
     /has no annotation .* apply the CRD/,
   );
 });
@@ -57,8 +57,8 @@ test("a changed schema has a new version", () => {
     .update(withoutWords(rootStructure))
     .digest("hex")
     .slice(0, 16);
-  const told =
-    "The schema changed. If a release has had the former one, raise schemaVersion in " +
-    "schema-version.ts; then put the new pair here, so that operators reject the older CRD.";
-  assert.deepEqual([SCHEMA_VERSION, digest], [1, "61b13fb76ac9fec4"], told);
+  const reported =
+    "The schema changed. If a release has had the former one, raise SCHEMA_VERSION in " +
+    "crd.ts; then put the new pair here, so that operators reject the older CRD.";
+  assert.deepEqual([SCHEMA_VERSION, digest], [1, "61b13fb76ac9fec4"], reported);
 });

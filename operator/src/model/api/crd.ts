@@ -17,7 +17,7 @@ export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
 export const SCHEMA_VERSION = 1;
 
 /** `code` is stable; `message` says what to do. */
-export interface SchemaFault {
+export interface SchemaError {
   readonly code: "CRD_OLD" | "CRD_UNVERSIONED";
   readonly message: string;
 }
@@ -27,11 +27,11 @@ const REMEDY =
   "chart with crds.create=true), then the operator starts; clusters keep serving meanwhile";
 
 /** Judges the annotations of the live CRD; null when this operator may work with it. */
-export function judgeSchemaVersion(
+export function checkSchemaVersion(
   name: string,
   annotations: Readonly<Record<string, string>> | undefined,
   needed: number = SCHEMA_VERSION,
-): SchemaFault | null {
+): SchemaError | null {
   const live = annotations?.[SCHEMA_VERSION_ANNOTATION];
   if (live === undefined || !/^[1-9]\d{0,8}$/.test(live)) {
     const what = live === undefined ? "no annotation" : `"${live}" in the annotation`;

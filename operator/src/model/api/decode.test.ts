@@ -15,13 +15,13 @@ const metadata = {
 
 function decoded(json: unknown): KVCluster {
   const result = decodeKVCluster(json);
-  if (result.type === "fault") assert.fail(result.why);
+  if (result.type === "invalid") assert.fail(result.why);
   return result.cluster;
 }
 
-function faultOf(json: unknown): string {
+function errorOf(json: unknown): string {
   const result = decodeKVCluster(json);
-  return result.type === "fault" ? result.why : "none";
+  return result.type === "invalid" ? result.why : "none";
 }
 
 test("an object of an older CRD gets the defaults that it lacks", () => {
@@ -63,15 +63,15 @@ test("values in the status that only a newer operator knows are no fault", () =>
 });
 
 test("what cannot be a KVCluster is a fault that names the field", () => {
-  assert.match(faultOf(null), /not an object/);
-  assert.match(faultOf([]), /not an object/);
-  assert.match(faultOf({ spec: {} }), /^it must have required properties metadata/);
+  assert.match(errorOf(null), /not an object/);
+  assert.match(errorOf([]), /not an object/);
+  assert.match(errorOf({ spec: {} }), /^it must have required properties metadata/);
   const { uid: _, ...nameless } = metadata;
-  assert.match(faultOf({ metadata: nameless, spec: {} }), /^metadata must have .* uid/);
-  assert.match(faultOf({ metadata, spec: { replicas: "3" } }), /^spec\.replicas must be integer/);
-  assert.match(faultOf({ metadata, spec: { replicas: 10 } }), /^spec\.replicas must be <= 9/);
+  assert.match(errorOf({ metadata: nameless, spec: {} }), /^metadata must have .* uid/);
+  assert.match(errorOf({ metadata, spec: { replicas: "3" } }), /^spec\.replicas must be integer/);
+  assert.match(errorOf({ metadata, spec: { replicas: 10 } }), /^spec\.replicas must be <= 9/);
   assert.match(
-    faultOf({ metadata, spec: {}, status: { members: {} } }),
+    errorOf({ metadata, spec: {}, status: { members: {} } }),
     /^status\.members must be/,
   );
 });

@@ -13,7 +13,7 @@ import type { KVCluster, KVRestore } from "./types.ts";
 export type Decoded =
   | { readonly type: "cluster"; readonly cluster: KVCluster }
   /** `why` names the field and what is wrong with it. */
-  | { readonly type: "fault"; readonly why: string };
+  | { readonly type: "invalid"; readonly why: string };
 
 function asText(quantity: Json): Json {
   return typeof quantity === "number" ? `${quantity}` : quantity;
@@ -56,9 +56,9 @@ function withKnownValues(status: JsonObject): JsonObject {
 
 /** Takes what the API server sent; never throws. */
 export function decodeKVCluster(json: unknown): Decoded {
-  if (!isJsonObject(json)) return { type: "fault", why: "it is not an object" };
+  if (!isJsonObject(json)) return { type: "invalid", why: "it is not an object" };
   const filled = fillDefaults(rootStructure, json);
-  if (!isJsonObject(filled)) return { type: "fault", why: "it is not an object" };
+  if (!isJsonObject(filled)) return { type: "invalid", why: "it is not an object" };
   const { status } = filled;
   const cluster = {
     ...filled,
@@ -68,7 +68,7 @@ export function decodeKVCluster(json: unknown): Decoded {
   if (isKVCluster(cluster)) return { type: "cluster", cluster };
   const [first] = Value.Errors(kvClusterSchema, cluster);
   const where = (first?.instancePath ?? "").replaceAll("/", ".").slice(1);
-  return { type: "fault", why: `${where === "" ? "it" : where} ${first?.message ?? "is wrong"}` };
+  return { type: "invalid", why: `${where === "" ? "it" : where} ${first?.message ?? "is wrong"}` };
 }
 
 function isKVCluster(value: unknown): value is KVCluster {

@@ -3,7 +3,7 @@ import Type, { type TInteger, type TString } from "typebox";
 import { list, oneOf } from "./fields.ts";
 import { tlsModes } from "./tls-schema.ts";
 
-function said(description: string, max = 253): TString {
+function string(description: string, max = 253): TString {
   return Type.String({ description, maxLength: max });
 }
 
@@ -29,8 +29,8 @@ export const memberHealths = [
 /** The fields of a condition besides its type. */
 export const conditionFields = {
   status: oneOf("Whether it holds.", { values: ["True", "False", "Unknown"] }),
-  reason: said("Why, in one word; see the list of conditions.", 1024),
-  message: said("Human-readable details.", 32_768),
+  reason: string("Why, in one word; see the list of conditions.", 1024),
+  message: string("Human-readable details.", 32_768),
   observedGeneration: count("Generation of the spec that it describes."),
   lastTransitionTime: time("When `status` changed."),
 };
@@ -55,24 +55,24 @@ const missing = Type.Object(
 );
 
 const member = Type.Object({
-  name: said("Name of the pod, which is the member's."),
+  name: string("Name of the pod, which is the member's."),
   nodeId: count("Raft's node id; never used again."),
   role: oneOf("Its role in Raft.", { values: memberRoles }),
   health: oneOf("Its health.", {
     values: memberHealths,
   }),
-  version: Type.Optional(said("Version of the program it runs.")),
+  version: Type.Optional(string("Version of the program it runs.")),
   missing: Type.Optional(missing),
 });
 
 const rejection = Type.Object({
-  action: said("What the operator tries."),
-  code: said("Why it is rejected, in one word."),
+  action: string("What the operator tries."),
+  code: string("Why it is rejected, in one word."),
   since: time("When it was rejected first."),
 });
 
 const symptom = Type.Object({
-  name: said("Identifies the symptom. Not a stable name.", 512),
+  name: string("Identifies the symptom. Not a stable name.", 512),
   since: time("When the operator first saw it."),
 });
 
@@ -87,11 +87,11 @@ const tls = Type.Object(
 
 const encryption = Type.Object(
   {
-    activeKey: said("ID of the newest key. Nodes use it once all of them have it."),
+    activeKey: string("ID of the newest key. Nodes use it once all of them have it."),
     activeSince: time("Since when. The next rotation is counted from here."),
     olderKeys: list(
       Type.Object({
-        id: said("ID of the key."),
+        id: string("ID of the key."),
         unneededSince: Type.Optional(
           time("Since when no node needs it. Backups may. Left out: values have yet to change."),
         ),
@@ -104,12 +104,12 @@ const encryption = Type.Object(
 
 const storageMove = Type.Object(
   {
-    remaining: list(said("Name of the pod."), {
+    remaining: list(string("Name of the pod."), {
       description: "Members whose volumes still have another storage class.",
       max: 64,
     }),
     extraMember: Type.Optional(
-      said("The temporary member that runs in addition to `spec.replicas` during the move."),
+      string("The temporary member that runs in addition to `spec.replicas` during the move."),
     ),
   },
   { description: "Set while members move to `spec.storage.storageClassName`." },
@@ -133,7 +133,7 @@ export const statusSchema = Type.Object(
       }),
     ),
     operatorClass: Type.Optional(
-      said("Class of the operator that manages the cluster. Other operators leave it alone."),
+      string("Class of the operator that manages the cluster. Other operators leave it alone."),
     ),
     conditions: Type.Optional(
       list(condition, {
@@ -143,23 +143,23 @@ export const statusSchema = Type.Object(
       }),
     ),
     clusterId: Type.Optional(
-      said("Identity of the store. Only a recovery changes it. Do not remove it."),
+      string("Identity of the store. Only a recovery changes it. Do not remove it."),
     ),
-    recoveredFrom: Type.Optional(said("`clusterId` before the last recovery.")),
+    recoveredFrom: Type.Optional(string("`clusterId` before the last recovery.")),
     volumeGeneration: Type.Optional(
       count("Set after a recovery. With generation 2, the volume claims are `data2-NAME-N`."),
     ),
-    image: Type.Optional(said("Last image that ran. Without `spec.image`, nodes keep it.", 512)),
+    image: Type.Optional(string("Last image that ran. Without `spec.image`, nodes keep it.", 512)),
     restartedAt: Type.Optional(
-      said(
+      string(
         "Time of the last `kubectl rollout restart`. A recreated StatefulSet keeps it.",
         statusLimits.restartedAtCharacters,
       ),
     ),
     tls: Type.Optional(tls),
     encryption: Type.Optional(encryption),
-    currentVersion: Type.Optional(said("Version that every node runs.")),
-    leader: Type.Optional(said("Member that leads.")),
+    currentVersion: Type.Optional(string("Version that every node runs.")),
+    leader: Type.Optional(string("Member that leads.")),
     members: Type.Optional(
       list(member, { description: "Members of the store.", max: 64, unique: "name" }),
     ),
@@ -171,8 +171,8 @@ export const statusSchema = Type.Object(
         values: ["Retain", "Delete"],
       }),
     ),
-    ready: Type.Optional(said("`READY/WANTED`, for people.")),
-    selector: Type.Optional(said("Label selector of the pods.", 1024)),
+    ready: Type.Optional(string("`READY/WANTED`, for people.")),
+    selector: Type.Optional(string("Label selector of the pods.", 1024)),
     replacements: Type.Optional(
       list(time("When."), {
         description: "When members were replaced within the last 24 hours.",
@@ -180,20 +180,20 @@ export const statusSchema = Type.Object(
       }),
     ),
     replacing: Type.Optional(
-      list(said("Name of the pod."), {
+      list(string("Name of the pod."), {
         description: "Members that were replaced and aren't voters again yet.",
         max: 64,
       }),
     ),
     storageMove: Type.Optional(storageMove),
     blocked: Type.Optional(
-      list(said("Reason, as in the Event."), {
+      list(string("Reason, as in the Event."), {
         description: "What can't go on until somebody acts or something changes.",
         max: 16,
       }),
     ),
     mutated: Type.Optional(
-      list(said("Object, and what was changed.", statusLimits.mutatedCharacters), {
+      list(string("Object, and what was changed.", statusLimits.mutatedCharacters), {
         description: "Objects that a mutating webhook has changed.",
         max: statusLimits.mutated,
       }),

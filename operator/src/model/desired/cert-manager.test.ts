@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { childOf, inputsWith, settled, templateField } from "../../../testing/model/desired.ts";
 import type { KubeObject } from "../kube-object.ts";
 import type { Observed } from "../observed.ts";
-import { certManagerFaults } from "../plan/secrets/certificates.ts";
-import { secretFaults } from "../plan/secrets/secrets.ts";
+import { certManagerErrors } from "../plan/secrets/certificates.ts";
+import { secretErrors } from "../plan/secrets/secrets.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { valueAt } from "./json.ts";
 import { certificateSecretName } from "./tls.ts";
@@ -44,25 +44,25 @@ test("nodes get the certificate of another issuer by a restart, so it can be pau
   assert.equal(certificateSecretName(same), name);
 });
 
-function faultsOf(changes: Partial<Observed>): readonly string[] {
-  return certManagerFaults({ ...settled(inputs), ...changes });
+function errorsOf(changes: Partial<Observed>): readonly string[] {
+  return certManagerErrors({ ...settled(inputs), ...changes });
 }
 
 test("what keeps cert-manager from issuing is told", () => {
   const without = { serviceMonitor: false, prometheusRule: false, certificate: false };
-  assert.match(faultsOf({ capabilities: without }).join(), /install cert-manager/);
+  assert.match(errorsOf({ capabilities: without }).join(), /install cert-manager/);
   assert.throws(() => childOf({ ...inputs, capabilities: without }, key));
-  assert.match(faultsOf({}).join(), /^Certificate .* isn't ready: cert-manager hasn't looked/);
+  assert.match(errorsOf({}).join(), /^Certificate .* isn't ready: cert-manager hasn't looked/);
   const withStatus = (status: string): Partial<Observed> => {
     const conditions = [{ type: "Ready", status, message: "Issuer company not found" }];
     const live: KubeObject = { ...childOf(inputs, key), status: { conditions } };
     return { children: new Map([[key, live]]) };
   };
-  assert.deepEqual(faultsOf(withStatus("False")), [
+  assert.deepEqual(errorsOf(withStatus("False")), [
     `Certificate ${name} isn't ready: Issuer company not found`,
   ]);
-  assert.deepEqual(faultsOf(withStatus("True")), []);
-  assert.deepEqual(secretFaults(settled(inputs)), [
+  assert.deepEqual(errorsOf(withStatus("True")), []);
+  assert.deepEqual(secretErrors(settled(inputs)), [
     `Secret ${name} does not exist: cert-manager makes it for the Certificate`,
   ]);
 });

@@ -19,7 +19,7 @@ export interface Difference {
   readonly live: unknown;
 }
 
-interface Place {
+interface Location {
   /** For people: `spec.template.spec.containers[name=node].image`. */
   readonly path: string;
   /** Name of the field, which says how a list is merged. */
@@ -52,63 +52,71 @@ function show(value: unknown): string {
   return text.length <= CHARACTERS_MAX ? text : `${text.slice(0, CHARACTERS_MAX - 1)}…`;
 }
 
-function differ(place: Place, intent: unknown, live: unknown): readonly Difference[] {
-  return [{ message: `${place.path} is ${show(live)}, wanted ${show(intent)}`, live }];
+function differ(location: Location, intent: unknown, live: unknown): readonly Difference[] {
+  return [{ message: `${location.path} is ${show(live)}, wanted ${show(intent)}`, live }];
 }
 
 const quantityFields: ReadonlySet<string> = new Set(["requests", "limits"]);
 
-function step(place: Place, field: string): Place {
+function step(location: Location, field: string): Location {
   return {
-    ...place,
-    path: /^[\w-]+$/.test(field) ? `${place.path}.${field}` : `${place.path}["${field}"]`,
+    ...location,
+    path: /^[\w-]+$/.test(field) ? `${location.path}.${field}` : `${location.path}["${field}"]`,
     field,
-    isQuantity: quantityFields.has(place.field),
+    isQuantity: quantityFields.has(location.field),
   };
 }
 
-function compare(intent: unknown, live: unknown, place: Place): readonly Difference[] {
-  if (isEmpty(intent, place.field) && isEmpty(live, place.field)) return [];
+function compare(intent: unknown, live: unknown, location: Location): readonly Difference[] {
+  if (isEmpty(intent, location.field) && isEmpty(live, location.field)) return [];
   if (Array.isArray(intent)) {
-    return Array.isArray(live) ? compareLists(intent, live, place) : differ(place, intent, live);
+    return Array.isArray(live)
+      ? compareLists(intent, live, location)
+      : differ(location, intent, live);
   }
   if (isJsonObject(intent)) {
-    return isJsonObject(live) ? compareObjects(intent, live, place) : differ(place, intent, live);
+    return isJsonObject(live)
+      ? compareObjects(intent, live, location)
+      : differ(location, intent, live);
   }
   if (intent === live) return [];
-  const isSame = place.isQuantity && compareQuantities(String(intent), String(live ?? "")) === 0;
-  return isSame ? [] : differ(place, intent, live);
+  const isSame = location.isQuantity && compareQuantities(String(intent), String(live ?? "")) === 0;
+  return isSame ? [] : differ(location, intent, live);
 }
 
-function compareObjects(intent: JsonObject, live: JsonObject, place: Place): readonly Difference[] {
+function compareObjects(
+  intent: JsonObject,
+  live: JsonObject,
+  location: Location,
+): readonly Difference[] {
   const found = Object.entries(intent).flatMap(([field, value]) =>
-    compare(value, live[field], step(place, field)),
+    compare(value, live[field], step(location, field)),
   );
-  if (!place.isWhole || place.isCustom) return found;
+  if (!location.isWhole || location.isCustom) return found;
   const added = Object.keys(live).filter(
     (field) => intent[field] === undefined && !isEmpty(live[field], field),
   );
   return [
     ...found,
-    ...added.flatMap((field) => differ(step(place, field), undefined, live[field])),
+    ...added.flatMap((field) => differ(step(location, field), undefined, live[field])),
   ];
 }
 
 function compareLists(
   intent: readonly unknown[],
   live: readonly unknown[],
-  place: Place,
+  location: Location,
 ): readonly Difference[] {
-  const keys = place.isWhole ? null : mergeKeys(place.field, intent);
-  if (keys !== null) return compareMaps(intent, live, { place, keys });
+  const keys = location.isWhole ? null : mergeKeys(location.field, intent);
+  if (keys !== null) return compareMaps(intent, live, { location, keys });
   if (intent.length !== live.length) {
-    const message = `${place.path} has ${live.length} items, wanted ${intent.length}`;
+    const message = `${location.path} has ${live.length} items, wanted ${intent.length}`;
     return [{ message, live }];
   }
   // The claim templates of a StatefulSet are filled with defaults.
-  const isWhole = place.field !== "volumeClaimTemplates";
+  const isWhole = location.field !== "volumeClaimTemplates";
   return intent.flatMap((item, i) =>
-    compare(item, live[i], { ...place, path: `${place.path}[${i}]`, isWhole }),
+    compare(item, live[i], { ...location, path: `${location.path}[${i}]`, isWhole }),
   );
 }
 
@@ -116,14 +124,14 @@ function compareLists(
 function compareMaps(
   intent: readonly unknown[],
   live: readonly unknown[],
-  { place, keys }: { readonly place: Place; readonly keys: readonly string[] },
+  { location, keys }: { readonly location: Location; readonly keys: readonly string[] },
 ): readonly Difference[] {
   const liveByKey = new Map(live.map((item) => [itemKey(item, keys), item]));
   return intent.flatMap((item) => {
     const key = itemKey(item, keys);
     return compare(item, liveByKey.get(key), {
-      ...place,
-      path: `${place.path}[${key}]`,
+      ...location,
+      path: `${location.path}[${key}]`,
       field: "",
     });
   });

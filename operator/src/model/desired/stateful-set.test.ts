@@ -32,11 +32,11 @@ test("a new operator restarts no pods of clusters that are as they were", () => 
     const text = JSON.stringify([templateField(inputs), settings]);
     return createHash("sha256").update(text).digest("hex").slice(0, 16);
   };
-  const told =
+  const reported =
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "b53cbaf8cb085e15", disabled: "c7f4b062159e0c83" }, told);
+  assert.deepEqual(now, { operator: "b53cbaf8cb085e15", disabled: "c7f4b062159e0c83" }, reported);
 });
 
 test("pods start in parallel, are restarted by the planner alone, and claims stay", () => {

@@ -11,7 +11,7 @@ import {
 import { observe } from "../../../testing/model/scene.ts";
 import type { Observed } from "../observed.ts";
 import {
-  certificateFaults,
+  certificateErrors,
   planCertificates,
   renewalWants,
   tlsStatusOf,
@@ -124,9 +124,9 @@ test("no node is restarted for a certificate that isn't valid now", () => {
     certificates: [foreign, ...members],
   };
   const seen = settled({ ...inputsWith(), cluster }, { certificates });
-  assert.deepEqual(certificateFaults({ ...seen, now: 2_000 }), []);
+  assert.deepEqual(certificateErrors({ ...seen, now: 2_000 }), []);
   for (const now of [0, 3_000]) {
-    assert.deepEqual(certificateFaults({ ...seen, now }), [
+    assert.deepEqual(certificateErrors({ ...seen, now }), [
       "Secret mine: tls.crt is valid from 1970-01-01T00:00:01Z until 1970-01-01T00:00:03Z only",
     ]);
   }
@@ -203,11 +203,11 @@ test("certificates are renewed when they are due, and the status says when they 
   const due = { ...observed, now: lifetime.notAfter * 0.7 };
   const [action] = planCertificates(due);
   assert.equal(action?.type, "renewCertificates");
-  assert.deepEqual(certificateFaults(observed), []);
+  assert.deepEqual(certificateErrors(observed), []);
   const missing = { ...observed, certificates: { ...certificates, certificates: [] } };
-  assert.deepEqual(certificateFaults(missing), [
+  assert.deepEqual(certificateErrors(missing), [
     "Secret store-certificate is being made",
     "Secret store-peer-certificates is being made",
   ]);
-  assert.deepEqual(planCertificates({ ...due, strangers: new Set(["Secret/store-ca"]) }), []);
+  assert.deepEqual(planCertificates({ ...due, unmanaged: new Set(["Secret/store-ca"]) }), []);
 });

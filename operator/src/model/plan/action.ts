@@ -149,7 +149,7 @@ export interface Plan {
   /** What the actions are and why. */
   readonly events: readonly EventIntent[];
   /** How `status` differs from the live one: to be told before it is written. */
-  readonly story: readonly EventIntent[];
+  readonly statusEvents: readonly EventIntent[];
   /** Complete; written when it differs from the live one. */
   readonly status: KVClusterStatus;
   /** Look again after so long even if nothing is heard. */

@@ -1,7 +1,7 @@
 /** Edits that no pod can start with: the store serves on, and the next edit corrects them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, type Life, run, told } from "../../../testing/world/lifecycle.ts";
+import { begin, condition, type Life, reported, run } from "../../../testing/world/lifecycle.ts";
 
 const HALF_AN_HOUR_PASSES = 360;
 
@@ -25,7 +25,7 @@ for (const image of ["huge:1", "broken:1", "mute:1"]) {
     assert.equal(condition(life, "Available"), "True QuorumHealthy");
     assert.equal(condition(life, "Progressing"), "False RollFailing");
     assert.equal(condition(life, "Degraded"), "True RollFailing");
-    assert.equal(told(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
+    assert.equal(reported(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
     life.world.editSpec({ image: "kv:2" });
     run(life, 80);
     assert.deepEqual(identity(life), before);
@@ -54,7 +54,7 @@ test("a wrong image that runs can be corrected without a quorum and without a st
 test("a scale-up that finds no room holds up neither a repair nor a rolling update", () => {
   const life = begin();
   const { world } = life;
-  world.kubernetes.noRoomFrom = 3;
+  world.kubernetes.unschedulableFrom = 3;
   world.editSpec({ replicas: 5 });
   run(life, 80);
   const claims = world.kubernetes.claims.map(({ uid }) => uid);
@@ -71,7 +71,7 @@ test("a scale-up that finds no room holds up neither a repair nor a rolling upda
     others.every(({ uid }) => claims.includes(uid)),
     "no volume was made again",
   );
-  world.kubernetes.noRoomFrom = 5;
+  world.kubernetes.unschedulableFrom = 5;
   run(life, 80);
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });

@@ -14,18 +14,18 @@ import { createPlanner } from "./plan.ts";
 const planner = createPlanner(planStatefulSetOnly);
 const PASSES_MAX = 400;
 
-function runFor({ world, operator }: Life, passes: number, mute = 0): void {
+function runFor({ world, operator }: Life, passes: number, unreachable = 0): void {
   for (let pass = 0; pass < passes; pass++) {
-    operator.pass({ mute });
+    operator.pass({ unreachable });
     world.tick();
   }
 }
 
 /** A pipeline that deploys the correction must never see Stalled. */
-function converge(life: Life, mute = 0): void {
+function converge(life: Life, unreachable = 0): void {
   const { world } = life;
   for (let pass = 0; pass < PASSES_MAX; pass++) {
-    runFor(life, 1, mute);
+    runFor(life, 1, unreachable);
     assert.equal(condition(life, "Stalled"), "False AsExpected");
     if (condition(life, "Ready") !== "True AsSpecified") continue;
     const { image, replicas } = world.cluster.spec;
@@ -79,7 +79,7 @@ test("every bad edit stalls the cluster in the end", () => {
 test("a new cluster that is too large for its machines starts once it is made smaller", () => {
   const world = createWorld(1, { replicas: 5, image: "kv:1" });
   const life = { world, operator: new SimOperator(world, planner) };
-  world.kubernetes.noRoomFrom = 3;
+  world.kubernetes.unschedulableFrom = 3;
   runFor(life, 80);
   assert.equal(condition(life, "Stalled"), "True PodFailing");
   world.editSpec({ replicas: 3 });
@@ -90,7 +90,7 @@ test("without endpoints, a correction passes a voter that is down only if a quor
   for (const replicas of [3, 5]) {
     const life = begin({ replicas, image: "kv:1" });
     const { world } = life;
-    world.kubernetes.noRoomFrom = replicas - 1;
+    world.kubernetes.unschedulableFrom = replicas - 1;
     world.kubernetes.deletePod(world.kubernetes.podAt(replicas - 1) ?? assert.fail());
     breakPods(world, world.kubernetes.pods, "sidecar");
     runFor(life, 10);

@@ -1,7 +1,7 @@
 /** Whole lives of clusters in a world without chance faults: what is done, told, and written. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, reasons, run, told } from "../../../testing/world/lifecycle.ts";
+import { begin, condition, reasons, reported, run } from "../../../testing/world/lifecycle.ts";
 
 test("a new cluster is bootstrapped, grows to its size and tells how", () => {
   const life = begin();
@@ -20,7 +20,7 @@ test("a new cluster is bootstrapped, grows to its size and tells how", () => {
     status?.members?.map(({ name, role, health }) => `${name} ${role} ${health}`),
     ["demo-0 leader healthy", "demo-1 voter healthy", "demo-2 voter healthy"],
   );
-  assert.deepEqual(reasons(told(life)), [
+  assert.deepEqual(reasons(reported(life)), [
     ...["Bootstrapping", "MemberAdmitted", "LeaderChanged", "Bootstrapped"],
     ...["ScalingUp", "AdmittingMember", "MemberPromoted", "ScalingDone"],
   ]);
@@ -28,42 +28,45 @@ test("a new cluster is bootstrapped, grows to its size and tells how", () => {
 
 test("a settled cluster is left alone: no action, no write, no event", () => {
   const life = begin();
-  told(life);
+  reported(life);
   const { actions, statusWrites } = life.operator;
   life.world.writes = 50;
   run(life, 100);
   assert.equal(life.operator.actions, actions);
   assert.equal(life.operator.statusWrites, statusWrites);
-  assert.deepEqual(told(life), []);
+  assert.deepEqual(reported(life), []);
 });
 
 test("a scale-up is told step by step, with ids and numbers", () => {
   const life = begin();
-  told(life);
+  reported(life);
   life.world.store.commitIndex += 3000;
   life.world.editSpec({ replicas: 4 });
   run(life, 30);
-  const story = told(life);
-  assert.deepEqual(story.slice(0, 3), [
+  const statusEvents = reported(life);
+  assert.deepEqual(statusEvents.slice(0, 3), [
     "EvenReplicas: 4 nodes survive the loss of 1, as 3 do: an odd number is advised",
     "ScalingUp: 3 of 4 nodes are voters; pod demo-3 does not exist yet",
     "AdmittingMember: 3 of 4 nodes are voters; demo-3 is blank: admits it as a learner",
   ]);
   assert.match(
-    story[3] ?? "",
+    statusEvents[3] ?? "",
     /^MemberAdmitted: demo-3 \(node \d+\) is admitted as a learner, \d+ /,
   );
-  assert.match(story[4] ?? "", /^MemberPromoted: demo-3 \(node \d+\) has caught up, .*: voter 4$/);
-  assert.equal(story[5], "ScalingDone: 4 of 4 nodes are voters and ready");
-  assert.equal(story.length, 6);
+  assert.match(
+    statusEvents[4] ?? "",
+    /^MemberPromoted: demo-3 \(node \d+\) has caught up, .*: voter 4$/,
+  );
+  assert.equal(statusEvents[5], "ScalingDone: 4 of 4 nodes are voters and ready");
+  assert.equal(statusEvents.length, 6);
 });
 
 test("a member that is promoted between two passes was admitted and promoted, too", () => {
   const life = begin();
-  told(life);
+  reported(life);
   life.world.editSpec({ replicas: 4 });
   run(life, 10, 20);
-  const [admitted, promoted, ...more] = told(life).filter((text) => text.startsWith("Member"));
+  const [admitted, promoted, ...more] = reported(life).filter((text) => text.startsWith("Member"));
   assert.match(admitted ?? "", /^MemberAdmitted: demo-3 \(node \d+\) is admitted as a learner$/);
   assert.match(promoted ?? "", /^MemberPromoted: demo-3 \(node \d+\) has caught up, .*: voter 4$/);
   assert.deepEqual(more, []);
@@ -81,16 +84,16 @@ test("a learner's lag is in the condition while it catches up", () => {
 
 test("a roll costs one election, restarts the leader last and never two at a time", () => {
   const life = begin();
-  told(life);
+  reported(life);
   const term = life.world.store.term;
   life.world.editSpec({ image: "kv:2" });
   run(life, 60);
-  const story = told(life);
+  const statusEvents = reported(life);
   assert.equal(life.world.store.term, term + 1);
   assert.equal(life.world.restartsByUs, 3);
-  const restarts = story.filter((text) => text.startsWith("RestartingPod"));
+  const restarts = statusEvents.filter((text) => text.startsWith("RestartingPod"));
   assert.match(restarts[2] ?? "", /restarts demo-0$/);
-  assert.deepEqual(reasons(story), [
+  assert.deepEqual(reasons(statusEvents), [
     ...["RollStarted", "RestartingPod", "TransferringLeadership", "LeaderChanged", "RollDone"],
   ]);
   assert.equal(life.world.cluster.status?.currentVersion, "kv:2");
@@ -105,7 +108,7 @@ test("a failing roll stops after one pod, says why, and goes on with another ima
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
   assert.equal(condition(life, "Progressing"), "False RollFailing");
   assert.equal(condition(life, "Degraded"), "True RollFailing");
-  assert.equal(told(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
+  assert.equal(reported(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
   life.world.editSpec({ image: "kv:3" });
   run(life, 60);
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
@@ -136,7 +139,7 @@ test("zero replicas stop the nodes and keep members and claims; three bring them
   assert.equal(condition(life, "Progressing"), "False Hibernated");
   assert.equal(condition(life, "Degraded"), "False AsExpected");
   assert.equal(life.world.cluster.status?.members?.length, 3);
-  told(life);
+  reported(life);
   life.world.editSpec({ replicas: 3 });
   run(life, 30);
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
@@ -145,14 +148,14 @@ test("zero replicas stop the nodes and keep members and claims; three bring them
     ids,
   );
   assert.equal(
-    told(life).some((text) => text.startsWith("QuorumLost")),
+    reported(life).some((text) => text.startsWith("QuorumLost")),
     false,
   );
 });
 
 test("a lost quorum is told with numbers and a command, is not acted on, and regained", () => {
   const life = begin();
-  told(life);
+  reported(life);
   const { kubernetes } = life.world;
   for (const ordinal of [1, 2]) {
     kubernetes.nodes.set(kubernetes.podAt(ordinal)?.nodeName ?? "", kubernetes.now);
@@ -161,14 +164,14 @@ test("a lost quorum is told with numbers and a command, is not acted on, and reg
   run(life, 20);
   assert.equal(condition(life, "Available"), "False QuorumLost");
   assert.equal(condition(life, "Degraded"), "True QuorumLost");
-  const lost = told(life).filter((text) => text.startsWith("QuorumLost"));
+  const lost = reported(life).filter((text) => text.startsWith("QuorumLost"));
   assert.equal(lost.length, 1);
   assert.match(lost[0] ?? "", /1 of 3 voters take part, 2 are needed; .*kubectl -n test get pods/);
   assert.equal(life.operator.actions, actions);
   for (const name of kubernetes.nodes.keys()) kubernetes.nodes.set(name, null);
   run(life, 20);
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
-  assert.equal(told(life).filter((text) => text.startsWith("QuorumRegained")).length, 1);
+  assert.equal(reported(life).filter((text) => text.startsWith("QuorumRegained")).length, 1);
 });
 
 test("a node that never returns is replaced, and the status remembers when", () => {
@@ -180,22 +183,22 @@ test("a node that never returns is replaced, and the status remembers when", () 
   assert.equal(store.voters().length, 3);
   assert.equal(ids.includes(store.members[2]?.id ?? 0), false);
   assert.equal(life.world.cluster.status?.replacements?.length, 1);
-  const story = reasons(told(life));
+  const statusEvents = reasons(reported(life));
   for (const reason of ["ReplacingMember", "MemberRemoved", "DiscardingNode", "MemberPromoted"]) {
-    assert.ok(story.includes(reason), reason);
+    assert.ok(statusEvents.includes(reason), reason);
   }
   assert.equal(condition(life, "Degraded"), "False AsExpected");
 });
 
 test("a store whose nodes are all blank again is not made again: its data are lost", () => {
   const life = begin();
-  told(life);
+  reported(life);
   life.world.loseData();
   run(life, 20);
   assert.equal(condition(life, "Available"), "False DataLost");
   assert.equal(condition(life, "Degraded"), "True DataLost");
   assert.equal(life.world.store.bootstraps, 1);
-  assert.equal(told(life).filter((text) => text.startsWith("DataLost")).length, 1);
+  assert.equal(reported(life).filter((text) => text.startsWith("DataLost")).length, 1);
 });
 
 test("a paused cluster is looked at and told of, and not changed", () => {

@@ -39,7 +39,7 @@ function suffer({ world, operator }: Life, options: PassOptions = {}): void {
   for (let step = 0; step < STEPS; step++) {
     if (random.chance(0.25)) strike(world);
     const lateBy = random.chance(0.4) ? random.below(random.pick([6, 60])) : 0;
-    operator.pass({ lateBy, mute: 0.03, death: 0.03, ...options });
+    operator.pass({ lateBy, unreachable: 0.03, death: 0.03, ...options });
     // These worlds never lose a majority of the data, so no status may advise a recovery.
     assert.notEqual(conditionOf(world.cluster.status, "Available")?.reason, "RecoveryRequired");
     for (let ticks = random.below(5); ticks > 0; ticks--) world.tick();
@@ -50,12 +50,12 @@ function suffer({ world, operator }: Life, options: PassOptions = {}): void {
 function settle({ world, operator }: Life, plan: Planner): void {
   let quiet = 0;
   for (let pass = 0; pass < SETTLE_PASSES_MAX; pass++) {
-    const view = world.look();
-    const nodes = world.nodes.survey(view.pods, 0);
+    const view = world.observe();
+    const nodes = world.nodes.queryNodes(view.pods, 0);
     const next = plan({ ...view, nodes, now: world.now }, defaults);
     const isSame = isDeepStrictEqual(next.status, world.cluster.status);
     const isQuiet =
-      isSame && next.actions.length === 0 && next.events.length + next.story.length === 0;
+      isSame && next.actions.length === 0 && next.events.length + next.statusEvents.length === 0;
     quiet = isQuiet ? quiet + 1 : 0;
     if (quiet > 5 && isAsSpecified(world)) return;
     operator.pass();
@@ -128,7 +128,7 @@ test("a move to another storage class breaks no rule in random worlds, and finis
       // A move takes many passes, so faults are rarer than in the test above.
       for (let step = 0; step < 3 * STEPS; step++) {
         if (world.random.chance(0.08)) strike(world, faultsWithMoves);
-        operator.pass({ lateBy: world.random.pick([0, 0, 3, 30]), mute: 0.01, death: 0.03 });
+        operator.pass({ lateBy: world.random.pick([0, 0, 3, 30]), unreachable: 0.01, death: 0.03 });
         for (let ticks = world.random.below(3); ticks > 0; ticks--) world.tick();
       }
       setStorageClass(world, "fast");

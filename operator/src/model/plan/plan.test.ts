@@ -18,7 +18,7 @@ function execute(observed: Observed, actions: readonly Action[]): Observed {
     const key = { jwtSecret: "jwt-secret", keyRing: "key-ring.json", peerSecret: "peer-secret" };
     const { name, isOwned } = action;
     const keys = [key[action.contents]];
-    secrets.set(name, { name, uid: `uid-${name}`, keys, isOwned, fault: null });
+    secrets.set(name, { name, uid: `uid-${name}`, keys, isOwned, error: null });
   }
   return { ...observed, children, secrets };
 }
@@ -32,7 +32,7 @@ function kinds(actions: readonly Action[]): readonly string[] {
 /** The key ring was made before the store was: it is the one Secret that is not made again. */
 function withKeyRing(observed: Observed): Observed {
   const name = `${observed.cluster.metadata.name}-keyring`;
-  const keyRing = { name, uid: "uid-ring", keys: ["key-ring.json"], isOwned: false, fault: null };
+  const keyRing = { name, uid: "uid-ring", keys: ["key-ring.json"], isOwned: false, error: null };
   return { ...observed, secrets: new Map([...observed.secrets, [name, keyRing]]) };
 }
 
@@ -60,7 +60,7 @@ test("once everything is as wanted, a plan has no action and its status is the l
   assert.deepEqual(kinds(actions), []);
   const again = plan({ ...first, cluster: { ...first.cluster, status } }, defaults);
   assert.deepEqual(again.status, status);
-  assert.deepEqual([...again.events, ...again.story], []);
+  assert.deepEqual([...again.events, ...again.statusEvents], []);
   assert.deepEqual(again.actions, []);
   assert.equal(again.requeueAfterMs, 30_000);
 });
@@ -127,7 +127,7 @@ test("before the nodes were asked, nothing is told as an Event", () => {
   const first = settled();
   const { status } = plan(first, defaults);
   const unasked = { ...first, cluster: { ...first.cluster, status }, nodes: [] };
-  assert.deepEqual(plan(unasked, defaults).story, []);
+  assert.deepEqual(plan(unasked, defaults).statusEvents, []);
 });
 
 test("a fault of a Secret makes the cluster Degraded and says what to do", () => {
@@ -136,6 +136,6 @@ test("a fault of a Secret makes the cluster Degraded and says what to do", () =>
   assert.ok(secret);
   const secrets = new Map(first.secrets).set(name, { ...secret, keys: [] });
   const degraded = plan({ ...first, secrets }, defaults).status.conditions?.[2];
-  assert.equal(degraded?.reason, "ChildrenFaulty");
+  assert.equal(degraded?.reason, "Misconfigured");
   assert.match(degraded?.message ?? "", /has no key/);
 });

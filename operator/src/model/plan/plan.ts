@@ -12,7 +12,7 @@ import { requeueMs } from "./limits.ts";
 import { planRequests } from "./recovery/requests.ts";
 import { withCurrentGeneration } from "./recovery/volume-generation.ts";
 import { conditionOf } from "./status/condition.ts";
-import { tellStory } from "./status/events.ts";
+import { statusEventsOf } from "./status/events.ts";
 import { statusOf } from "./status/status.ts";
 import { runSteps } from "./steps/steps.ts";
 
@@ -29,7 +29,13 @@ export function createPlanner(
     const { cluster } = observed;
     if (cluster.metadata.deletionTimestamp !== undefined) {
       const status = cluster.status ?? {};
-      return { actions: [], events: [], story: [], status, requeueAfterMs: requeueMs.settled };
+      return {
+        actions: [],
+        events: [],
+        statusEvents: [],
+        status,
+        requeueAfterMs: requeueMs.settled,
+      };
     }
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
@@ -42,7 +48,7 @@ export function createPlanner(
     const outcome = runSteps(current);
     const status = statusOf(facts, { outcome, children, image: imageToKeep(image, current) });
     // Before the nodes were asked, everything looks unreachable: nothing to tell of.
-    const story = facts.isSurveyed ? tellStory(facts, status, outcome) : [];
+    const statusEvents = facts.hasQueriedNodes ? statusEventsOf(facts, status, outcome) : [];
     const acts: readonly Action[] = outcome.act?.actions ?? [];
     const requests = planRequests(facts, observed.restores);
     const { bookkeeping = [] } = children;
@@ -52,7 +58,7 @@ export function createPlanner(
     return {
       actions,
       events: outcome.act?.events ?? [],
-      story,
+      statusEvents,
       status,
       requeueAfterMs: requeueOf(actions, status),
     };
@@ -79,8 +85,10 @@ function hasStore({ clusterId, inheritedId }: Facts): boolean {
 
 /** One that never ran is forgotten when it is taken out of the spec: it may have been a typo. */
 function imageToKeep(image: string, facts: Facts): string {
-  const { cluster, places, updateRevision } = facts;
-  const runs = places.some((place) => place.pod?.isStarted === true && !isOutdated(facts, place));
+  const { cluster, instances, updateRevision } = facts;
+  const runs = instances.some(
+    (instance) => instance.pod?.isStarted === true && !isOutdated(facts, instance),
+  );
   const isProven = !hasStore(facts) || (updateRevision !== null && runs);
   return isProven ? image : (cluster.status?.image ?? image);
 }

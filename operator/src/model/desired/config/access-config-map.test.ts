@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { childOf, inputsWith, settled, templateField } from "../../../../testing/model/desired.ts";
 import type { IssuerView } from "../../observed.ts";
 import { valueAt } from "../json.ts";
-import { issuerFaults, knownIssuer } from "./access-config-map.ts";
+import { issuerErrors, knownIssuer } from "./access-config-map.ts";
 
 const issuer: IssuerView = {
   type: "known",
@@ -59,12 +59,12 @@ test("what was never known stays unknown", () => {
 
 test("it is told when applications cannot be let in, and only then", () => {
   const inputs = inputsWith({}, { issuer: silent });
-  assert.deepEqual(issuerFaults(settled(inputs)), [
+  assert.deepEqual(issuerErrors(settled(inputs)), [
     "service-account tokens are rejected, for the API server's keys are unknown: no response",
   ]);
-  assert.deepEqual(issuerFaults(settled(inputsWith({}, { issuer }), { issuer: silent })), []);
+  assert.deepEqual(issuerErrors(settled(inputsWith({}, { issuer }), { issuer: silent })), []);
   const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer: silent });
-  assert.deepEqual(issuerFaults(settled(off)), []);
+  assert.deepEqual(issuerErrors(settled(off)), []);
 });
 
 test("the policies file has the quotas of the spec", () => {

@@ -68,7 +68,7 @@ function keysIn(jwks: unknown): readonly string[] {
 }
 
 /** Told when applications cannot be let in by their service accounts, with why. */
-export function issuerFaults(observed: Observed): readonly string[] {
+export function issuerErrors(observed: Observed): readonly string[] {
   const issuer = knownIssuer(observed);
   if (!observed.cluster.spec.auth.serviceAccountTokens || issuer.type === "known") return [];
   return [

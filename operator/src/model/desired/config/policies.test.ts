@@ -9,7 +9,7 @@ import { fullSpec } from "../../../../../tests/kubernetes/api/specs.test-kit.ts"
 import { apiIssuer, childOf, inputsWith } from "../../../../testing/model/desired.ts";
 import type { IssuerView } from "../../observed.ts";
 import { valueAt } from "../json.ts";
-import { policyFaults } from "./policies.ts";
+import { policyErrors } from "./policies.ts";
 
 const [iss] = apiIssuer.issuers;
 
@@ -124,17 +124,17 @@ test("a policy that nodes would reject is left out and told, and the others work
     [/more than 8 parts/, { claims: { match: { "a.b.c.d.e.f.g.h.i": ["x"] } }, grants }],
     [/1000 characters/, { claims: { match: { ["a".repeat(1001)]: ["x"] } }, grants }],
   ];
-  for (const [fault, fields] of bad) {
+  for (const [error, fields] of bad) {
     const auth = { policies: [{ name: "bad", ...fields }, good] };
     assert.deepEqual(granted(auth, accountOf("shop", "web")), ["p/"]);
-    const told = policyFaults(inputsWith({ auth }).cluster);
-    assert.equal(told.length, 1);
-    assert.match(told[0] ?? "", fault);
-    assert.match(told[0] ?? "", /^policy bad is left out: /);
+    const reported = policyErrors(inputsWith({ auth }).cluster);
+    assert.equal(reported.length, 1);
+    assert.match(reported[0] ?? "", error);
+    assert.match(reported[0] ?? "", /^policy bad is left out: /);
   }
   const longest = [{ prefix: "ü".repeat(2048), verbs: ["read"] }];
   const full = { policies: [{ ...good, grants: longest }] };
-  assert.deepEqual(policyFaults(inputsWith({ auth: full }).cluster), []);
+  assert.deepEqual(policyErrors(inputsWith({ auth: full }).cluster), []);
   assert.deepEqual(granted(full, accountOf("shop", "web")), ["ü".repeat(2048)]);
 });
 

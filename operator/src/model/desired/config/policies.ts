@@ -25,15 +25,15 @@ function bytesOf(text: string): number {
   return [...text].reduce((total, character) => total + sizeOf(character), 0);
 }
 
-const prefixFault = `a prefix is not UTF-8 or has more than ${PREFIX_BYTES_MAX} bytes: shorten it`;
+const prefixError = `a prefix is not UTF-8 or has more than ${PREFIX_BYTES_MAX} bytes: shorten it`;
 
 export function hasUsablePrefix({ prefix }: { readonly prefix: string }): boolean {
   return prefix.isWellFormed() && bytesOf(prefix) <= PREFIX_BYTES_MAX;
 }
 
 /** What is wrong with a policy, in words that say what to do; null: nothing. */
-export function policyFault({ grants, claims }: PolicySpec): string | null {
-  if (!grants.every(hasUsablePrefix)) return prefixFault;
+export function policyError({ grants, claims }: PolicySpec): string | null {
+  if (!grants.every(hasUsablePrefix)) return prefixError;
   const names = Object.keys(claims?.match ?? {});
   if (names.some((name) => name.split(".").length > CLAIM_PARTS_MAX)) {
     return `a claim has more than ${CLAIM_PARTS_MAX} parts: name one nearer to the top`;
@@ -45,13 +45,13 @@ export function policyFault({ grants, claims }: PolicySpec): string | null {
 }
 
 /** The policies and quotas that are left out, and why. */
-export function policyFaults({ spec }: KVCluster): readonly string[] {
+export function policyErrors({ spec }: KVCluster): readonly string[] {
   return [
     ...spec.auth.policies.flatMap((policy) => {
-      const fault = policyFault(policy);
-      return fault === null ? [] : [`policy ${policy.name} is left out: ${fault}`];
+      const error = policyError(policy);
+      return error === null ? [] : [`policy ${policy.name} is left out: ${error}`];
     }),
-    ...(spec.auth.quotas.every(hasUsablePrefix) ? [] : [`a quota is left out: ${prefixFault}`]),
+    ...(spec.auth.quotas.every(hasUsablePrefix) ? [] : [`a quota is left out: ${prefixError}`]),
   ];
 }
 
@@ -111,7 +111,7 @@ export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
   return {
     ...(quotas.length === 0 ? {} : { quotas }),
     policies: spec.auth.policies
-      .filter((policy) => policyFault(policy) === null)
+      .filter((policy) => policyError(policy) === null)
       .flatMap((policy) => policiesOf(policy, metadata.namespace, own)),
   };
 }

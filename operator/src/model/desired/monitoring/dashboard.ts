@@ -223,13 +223,13 @@ const datasource = { type: "prometheus", uid: "$datasource" };
 const GRID_WIDTH = 24;
 const panelHeight = { stat: 4, timeseries: 8 } as const;
 
-function grafanaPanel(panel: Panel, place: JsonObject): JsonObject {
+function grafanaPanel(panel: Panel, instance: JsonObject): JsonObject {
   return {
     type: panel.type,
     title: panel.title,
     description: panel.meaning,
     datasource,
-    gridPos: place,
+    gridPos: instance,
     fieldConfig: { defaults: { unit: panel.unit, min: 0 }, overrides: [] },
     options:
       panel.type === "stat"
@@ -245,7 +245,7 @@ function grafanaPanel(panel: Panel, place: JsonObject): JsonObject {
 }
 
 /** A title and below it the row's panels side by side. */
-function placeRow(row: Row, y: number): { readonly panels: JsonObject[]; readonly below: number } {
+function layOutRow(row: Row, y: number): { readonly panels: JsonObject[]; readonly below: number } {
   const w = Math.floor(GRID_WIDTH / Math.min(row.panels.length, 4));
   const h = Math.max(...row.panels.map(({ type }) => panelHeight[type]));
   const title: JsonObject = {
@@ -263,7 +263,7 @@ export function grafanaDashboard(cluster: KVCluster): JsonObject {
   const panels: JsonObject[] = [];
   let y = 0;
   for (const row of dashboardRows(seriesOf(cluster))) {
-    const placed = placeRow(row, y);
+    const placed = layOutRow(row, y);
     panels.push(...placed.panels);
     y = placed.below;
   }

@@ -31,7 +31,7 @@ export const operatorAlerts: readonly Alert[] = [
     description: "No pass over it has ended without a failure for half an hour or longer.",
   },
   {
-    name: "KVClusterOperatorDeaf",
+    name: "KVClusterOperatorWatchStale",
     severity: "warning",
     expression: "max by (pod, kind) (kvcluster_operator_watch_contact_age_seconds) > 300",
     after: "5m",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { container, inputsWith } from "../../../../testing/model/desired.ts";
-import { mountFaults } from "./volumes.ts";
+import { mountErrors } from "./volumes.ts";
 
 function withMount(mountPath: string) {
   return inputsWith({ podTemplate: { volumeMounts: [{ name: "scratch", mountPath }] } });
@@ -21,10 +21,10 @@ test("a mount over the data or the secrets of a node is left out and told", () =
   ]) {
     const inputs = withMount(path);
     assert.deepEqual(pathsIn(inputs), own, path);
-    assert.match(mountFaults(inputs.cluster).join(), /^spec.podTemplate.volumeMounts: scratch at/);
+    assert.match(mountErrors(inputs.cluster).join(), /^spec.podTemplate.volumeMounts: scratch at/);
   }
   for (const path of ["/var/lib/kvcluster-scratch", "/tmp", "/etc/company"]) {
     assert.deepEqual(pathsIn(withMount(path)), [...own, path]);
-    assert.deepEqual(mountFaults(withMount(path).cluster), []);
+    assert.deepEqual(mountErrors(withMount(path).cluster), []);
   }
 });

@@ -168,7 +168,7 @@ export function hidesOwn({ mountPath }: NamedPiece): boolean {
 }
 
 /** The mounts that are left out, in words that say what to do. */
-export function mountFaults({ spec }: KVCluster): readonly string[] {
+export function mountErrors({ spec }: KVCluster): readonly string[] {
   return (spec.podTemplate.volumeMounts ?? [])
     .filter(hidesOwn)
     .map(

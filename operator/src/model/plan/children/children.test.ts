@@ -6,14 +6,14 @@ import type { DesiredInputs } from "../../desired/inputs.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
-import { secretFaults } from "../secrets/secrets.ts";
+import { secretErrors } from "../secrets/secrets.ts";
 import { foreignChildren, planChildren } from "./children.ts";
 
 function plan(inputs: DesiredInputs, observed: Observed): readonly KubeAction[] {
   return planChildren(observed, desiredChildren(inputs));
 }
 
-function told(actions: readonly KubeAction[]): readonly string[] {
+function reported(actions: readonly KubeAction[]): readonly string[] {
   return actions.map((action) => {
     switch (action.type) {
       case "apply":
@@ -75,7 +75,7 @@ test("a settled cluster is left alone", () => {
 
 test("a new cluster gets its secrets first and its StatefulSet after all that pods need", () => {
   const nothing = settled(plain, { children: new Map(), secrets: new Map() });
-  const actions = told(plan(plain, nothing));
+  const actions = reported(plan(plain, nothing));
   assert.deepEqual(actions.slice(0, 3), [
     "createSecret store-auth jwtSecret false",
     "createSecret store-keyring keyRing false",
@@ -90,12 +90,12 @@ test("a new cluster gets its secrets first and its StatefulSet after all that po
 test("a child that is missing or differs is applied, with the reason", () => {
   const base = settled(plain);
   const missing = withChild(base, "Service/store", () => null);
-  assert.deepEqual(told(plan(plain, missing)), ["apply Service/store: created"]);
+  assert.deepEqual(reported(plan(plain, missing)), ["apply Service/store: created"]);
   const isNew = (observed: Observed): unknown => Object(plan(plain, observed)[0])["isNew"];
   assert.equal(isNew(missing), true, "somebody else's of that name is to be looked for");
   const edited = withChild(base, "ConfigMap/store-config", (live) => ({ ...live, data: {} }));
   assert.match(
-    told(plan(plain, edited))[0] ?? "",
+    reported(plan(plain, edited))[0] ?? "",
     /^apply ConfigMap\/store-config: data\["node\.yaml"\] is absent, wanted /,
   );
   assert.equal(isNew(edited), undefined);
@@ -128,7 +128,9 @@ test("a restart asked for with kubectl is not undone", () => {
 
 test("a StatefulSet whose immutable fields differ is made again around its pods", () => {
   const grown = inputsWith({ storage: { size: "20Gi" } });
-  const actions = told(plan(grown, settled(plain, { cluster: grown.cluster, claims: [claim()] })));
+  const actions = reported(
+    plan(grown, settled(plain, { cluster: grown.cluster, claims: [claim()] })),
+  );
   assert.deepEqual(actions, [
     "orphanStatefulSet uid-of-StatefulSet/store: spec.volumeClaimTemplates[0].spec.resources" +
       '.requests.storage is "10Gi", wanted "20Gi"',
@@ -138,13 +140,13 @@ test("a StatefulSet whose immutable fields differ is made again around its pods"
 
 test("a StatefulSet that is on its way out is waited for, whatever else differs", () => {
   const deletionTimestamp = "2026-11-01T10:00:00Z";
-  const going = withChild(settled(plain), "StatefulSet/store", (live) => ({
+  const deleted = withChild(settled(plain), "StatefulSet/store", (live) => ({
     ...inMetadata({ deletionTimestamp })(live),
     spec: { ...(live["spec"] as object), replicas: 1, serviceName: "other" },
   }));
-  assert.deepEqual(plan(plain, going), []);
-  const gone = withChild(going, "StatefulSet/store", () => null);
-  assert.deepEqual(told(plan(plain, gone)), ["apply StatefulSet/store: created"]);
+  assert.deepEqual(plan(plain, deleted), []);
+  const gone = withChild(deleted, "StatefulSet/store", () => null);
+  assert.deepEqual(reported(plan(plain, gone)), ["apply StatefulSet/store: created"]);
 });
 
 test("a headless Service that got an address is deleted, to be made again", () => {
@@ -152,7 +154,7 @@ test("a headless Service that got an address is deleted, to be made again", () =
     ...live,
     spec: { ...(live["spec"] as object), clusterIP: "10.0.0.1" },
   }));
-  assert.deepEqual(told(plan(plain, wrong)), [
+  assert.deepEqual(reported(plan(plain, wrong)), [
     "deleteChild Service/store-peers: spec.clusterIP is 10.0.0.1, wanted None",
   ]);
 });
@@ -171,13 +173,16 @@ test("an object that another controller owns is neither written nor deleted, and
 
 test("a child without an owner, left by a cluster of the same name, is taken over", () => {
   const left = withChild(settled(plain), "Service/store", inMetadata({ ownerReferences: [] }));
-  assert.match(told(plan(plain, left))[0] ?? "", /^apply Service\/store: metadata.ownerReferences/);
+  assert.match(
+    reported(plan(plain, left))[0] ?? "",
+    /^apply Service\/store: metadata.ownerReferences/,
+  );
 });
 
 test("what is switched off is deleted once, and only what we own", () => {
   const off = inputsWith({ networkPolicy: { enabled: false } });
   const before = settled(plain, { cluster: off.cluster });
-  assert.deepEqual(told(plan(off, before)), ["deleteChild NetworkPolicy/store: switched off"]);
+  assert.deepEqual(reported(plan(off, before)), ["deleteChild NetworkPolicy/store: switched off"]);
   assert.deepEqual(plan(off, settled(off)), []);
 });
 
@@ -186,7 +191,7 @@ test("a ServiceMonitor is deleted when switched off, unless its kind is gone wit
   const off = inputsWith({ monitoring: { serviceMonitor: { enabled: false } } });
   const base = settled(off);
   const children = new Map(base.children).set("ServiceMonitor/store", monitor as KubeObject);
-  const deleted = told(plan(off, { ...base, children }));
+  const deleted = reported(plan(off, { ...base, children }));
   assert.deepEqual(deleted, ["deleteChild ServiceMonitor/store: switched off"]);
   const capabilities = { serviceMonitor: false, prometheusRule: true };
   assert.deepEqual(plan(off, { ...base, children, capabilities }), []);
@@ -196,7 +201,7 @@ test("generated Secrets and claims are owned exactly when the retention is Delet
   const retention = { whenDeleted: "Delete" };
   const dropping = inputsWith({ storage: { retention } });
   const kept = { ...settled(plain, { claims: [claim()] }), cluster: dropping.cluster };
-  assert.deepEqual(told(plan(dropping, kept)), [
+  assert.deepEqual(reported(plan(dropping, kept)), [
     "setOwned Secret/store-auth true",
     "setOwned Secret/store-keyring true",
     "setOwned Secret/store-peer true",
@@ -204,18 +209,18 @@ test("generated Secrets and claims are owned exactly when the retention is Delet
   ]);
   const owned = settled(dropping, { claims: [claim({ isOwned: true })] });
   assert.deepEqual(plan(dropping, owned), []);
-  const back = told(plan(plain, { ...owned, cluster: plain.cluster }));
+  const back = reported(plan(plain, { ...owned, cluster: plain.cluster }));
   assert.equal(back.filter((line) => line.endsWith(" false")).length, 4);
-  const doomed = { ...kept, claims: [claim({ isDoomed: true })] };
-  assert.ok(!told(plan(dropping, doomed)).some((line) => line.includes("data-store-0")));
+  const atRisk = { ...kept, claims: [claim({ hasDeletedOwner: true })] };
+  assert.ok(!reported(plan(dropping, atRisk)).some((line) => line.includes("data-store-0")));
   const fresh = settled(dropping, { secrets: new Map() });
-  assert.ok(told(plan(dropping, fresh)).includes("createSecret store-peer peerSecret true"));
+  assert.ok(reported(plan(dropping, fresh)).includes("createSecret store-peer peerSecret true"));
 });
 
 test("claims get their labels and annotations, unless a webhook has rejected them", () => {
   const lacks = [{ message: "metadata.labels.team is absent", live: undefined }];
   const lacking = settled(plain, { claims: [claim({ lacks })] });
-  assert.deepEqual(told(plan(plain, lacking)), [
+  assert.deepEqual(reported(plan(plain, lacking)), [
     "setOwned PersistentVolumeClaim/data-store-0 false",
   ]);
   const mutations = new Map([
@@ -228,9 +233,9 @@ test("a Secret of an earlier cluster of the name is kept from going with it", ()
   const secrets = new Map(settled(plain).secrets);
   const peer = secrets.get("store-peer");
   assert.ok(peer !== undefined);
-  secrets.set("store-peer", { ...peer, isDoomed: true });
+  secrets.set("store-peer", { ...peer, hasDeletedOwner: true });
   const left = settled(plain, { secrets });
-  assert.deepEqual(told(plan(plain, left)), ["setOwned Secret/store-peer false"]);
+  assert.deepEqual(reported(plan(plain, left)), ["setOwned Secret/store-peer false"]);
 });
 
 test("a Secret of the user's own is neither made nor owned; its absence is a fault", () => {
@@ -240,19 +245,19 @@ test("a Secret of the user's own is neither made nor owned; its absence is a fau
   });
   const observed = settled(own);
   assert.deepEqual(plan(own, observed), []);
-  assert.deepEqual(secretFaults(observed), [
+  assert.deepEqual(secretErrors(observed), [
     "Secret mine of spec.encryption.secretName does not exist: make it, key key-ring.json",
   ]);
-  const mine = { name: "mine", uid: "m", keys: ["key-ring.json"], isOwned: false, fault: null };
+  const mine = { name: "mine", uid: "m", keys: ["key-ring.json"], isOwned: false, error: null };
   const there = { ...observed, secrets: new Map(observed.secrets).set("mine", mine) };
   assert.deepEqual(plan(own, there), []);
-  assert.deepEqual(secretFaults(there), []);
+  assert.deepEqual(secretErrors(there), []);
   const without = new Map(there.secrets).set("mine", { ...mine, keys: ["ring"] });
-  assert.deepEqual(secretFaults({ ...there, secrets: without }), [
+  assert.deepEqual(secretErrors({ ...there, secrets: without }), [
     "Secret mine has no key key-ring.json: add it",
   ]);
-  const broken = new Map(there.secrets).set("mine", { ...mine, fault: "no active key" });
-  assert.deepEqual(secretFaults({ ...there, secrets: broken }), ["Secret mine: no active key"]);
+  const broken = new Map(there.secrets).set("mine", { ...mine, error: "no active key" });
+  assert.deepEqual(secretErrors({ ...there, secrets: broken }), ["Secret mine: no active key"]);
 });
 
 test("a key ring under which values are stored is never made again: its loss is told", () => {
@@ -265,12 +270,12 @@ test("a key ring under which values are stored is never made again: its loss is 
     { secrets, claims: [claim()] },
   ]) {
     const lost = settled(plain, others);
-    assert.ok(!told(plan(plain, lost)).some((line) => line.includes("keyring")));
-    assert.match(secretFaults(lost)[0] ?? "", /^Secret store-keyring .* is gone: restore it/);
+    assert.ok(!reported(plan(plain, lost)).some((line) => line.includes("keyring")));
+    assert.match(secretErrors(lost)[0] ?? "", /^Secret store-keyring .* is gone: restore it/);
   }
   const begun = settled(plain, { secrets, claims: [claim({ phase: "Pending" })] });
-  assert.equal(told(plan(plain, begun)).length, 2);
-  assert.deepEqual(secretFaults(begun), []);
+  assert.equal(reported(plan(plain, begun)).length, 2);
+  assert.deepEqual(secretErrors(begun), []);
 });
 
 test("a peer secret that nodes may hold is never made again: its loss is told", () => {
@@ -278,13 +283,13 @@ test("a peer secret that nodes may hold is never made again: its loss is told", 
   secrets.delete("store-peer");
   const known = { ...plain.cluster, status: { clusterId: "c1" } };
   const lost = settled(plain, { secrets, cluster: known });
-  assert.deepEqual(told(plan(plain, lost)), []);
-  assert.match(secretFaults(lost)[0] ?? "", /^Secret store-peer, .* is gone: restore it/);
+  assert.deepEqual(reported(plan(plain, lost)), []);
+  assert.match(secretErrors(lost)[0] ?? "", /^Secret store-peer, .* is gone: restore it/);
   // The ID is in the status some time after the nodes have begun, and in a cache still later.
   const started = settled(plain, { secrets, claims: [claim()] });
-  assert.deepEqual(told(plan(plain, started)), []);
+  assert.deepEqual(reported(plan(plain, started)), []);
   const fresh = settled(plain, { secrets, claims: [claim({ phase: "Pending" })] });
-  assert.deepEqual(told(plan(plain, fresh)), ["createSecret store-peer peerSecret false"]);
+  assert.deepEqual(reported(plan(plain, fresh)), ["createSecret store-peer peerSecret false"]);
 });
 
 test("claims grow to the size of the spec and never shrink", () => {
@@ -296,7 +301,7 @@ test("claims grow to the size of the spec and never shrink", () => {
     claim({ name: "data-store-3", isDeleting: true }),
     claim({ name: "data-store-4", phase: "Pending" }),
   ];
-  assert.deepEqual(told(plan(grown, settled(grown, { claims }))), [
+  assert.deepEqual(reported(plan(grown, settled(grown, { claims }))), [
     "resizeClaim data-store-0 20Gi",
   ]);
 });

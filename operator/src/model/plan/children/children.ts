@@ -4,14 +4,14 @@
  * an outage of the store doesn't block it.
  */
 import { childKey, desiredChildren } from "../../desired/children.ts";
-import { issuerFaults, knownIssuer } from "../../desired/config/access-config-map.ts";
+import { issuerErrors, knownIssuer } from "../../desired/config/access-config-map.ts";
 import { caCertsToPublish } from "../../desired/config/ca-config-map.ts";
-import { policyFaults } from "../../desired/config/policies.ts";
+import { policyErrors } from "../../desired/config/policies.ts";
 import { differencesFrom } from "../../desired/difference.ts";
 import { valueAt } from "../../desired/json.ts";
 import { describeMutation, isAccepted } from "../../desired/mutations.ts";
 import { additionsTo } from "../../desired/pod/additions.ts";
-import { mountFaults } from "../../desired/pod/volumes.ts";
+import { mountErrors } from "../../desired/pod/volumes.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
 import type { Observed, ObservedClaim, OperatorDefaults } from "../../observed.ts";
@@ -23,16 +23,16 @@ import { planRecovery } from "../recovery/objects.ts";
 import { planRestore, type RestoreState } from "../recovery/restore-backup.ts";
 import type { Recovery } from "../recovery/state.ts";
 import { currentGeneration } from "../recovery/volume-generation.ts";
-import { certManagerFaults, planCertificates } from "../secrets/certificates.ts";
-import { keyRotationFaults, planKeyRotation } from "../secrets/key-rotation.ts";
-import { planSecrets, secretFaults } from "../secrets/secrets.ts";
+import { certManagerErrors, planCertificates } from "../secrets/certificates.ts";
+import { keyRotationErrors, planKeyRotation } from "../secrets/key-rotation.ts";
+import { planSecrets, secretErrors } from "../secrets/secrets.ts";
 import type { Problem } from "../status/condition.ts";
 import { nameConflicts } from "./name-conflicts.ts";
-import { configMapFaults } from "./named-config-maps.ts";
+import { configMapErrors } from "./named-config-maps.ts";
 import { mutatedClaims, planOwnership, planSavedStatus } from "./ownership.ts";
 import { rememberedNodes } from "./replicas.ts";
 import { immutableDifference, keepIdentity, withIdentityOf } from "./stateful-set-identity.ts";
-import { sizeFaults, withVolumeSize } from "./volume-size.ts";
+import { sizeErrors, withVolumeSize } from "./volume-size.ts";
 
 /** What the planner decides about the children. */
 export interface ChildrenWants {
@@ -50,7 +50,7 @@ export interface ChildrenPlan {
   /** Actions that only save the status. No condition waits for them. */
   readonly bookkeeping?: readonly KubeAction[];
   /** What the operator cannot put right, in words that say what to do. */
-  readonly faults: readonly string[];
+  readonly errors: readonly string[];
   /** Objects that a mutating webhook changed as they were applied, with what it changed. */
   readonly mutated: readonly string[];
   /** Why the Service for clients can't reach the pods. Null or omitted: it can. */
@@ -92,16 +92,16 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...planRecovery(observed, inputs, wants.recovery),
     ],
     bookkeeping: planSavedStatus(observed),
-    faults: [
+    errors: [
       ...conflicts,
-      ...secretFaults(observed),
-      ...certManagerFaults(observed),
-      ...keyRotationFaults(observed),
-      ...configMapFaults(observed),
-      ...issuerFaults(observed),
-      ...policyFaults(cluster),
-      ...mountFaults(cluster),
-      ...sizeFaults(observed),
+      ...secretErrors(observed),
+      ...certManagerErrors(observed),
+      ...keyRotationErrors(observed),
+      ...configMapErrors(observed),
+      ...issuerErrors(observed),
+      ...policyErrors(cluster),
+      ...mountErrors(cluster),
+      ...sizeErrors(observed),
       ...foreign,
     ],
     mutated: [...mutatedChildren(observed, desired), ...mutatedClaims(observed)],
@@ -241,7 +241,7 @@ function planRemovals(observed: Observed, desired: readonly KubeObject[]): reado
 function planResizes({ cluster, claims }: Observed): readonly KubeAction[] {
   const { size } = cluster.spec.storage;
   return claims
-    .filter(({ isDeleting: isGoing, phase }) => !isGoing && phase === "Bound")
+    .filter(({ isDeleting: isDeleted, phase }) => !isDeleted && phase === "Bound")
     .filter((claim) => isResizable(claim, size))
     .map(({ name }) => ({ type: "resizeClaim", claim: name, size }));
 }

@@ -8,9 +8,9 @@ import type { Observed } from "../../observed.ts";
 /**
  * What to do about each, in words. Never to delete it: it may be ours and have lost its label.
  */
-export function nameConflicts({ cluster, strangers }: Observed): readonly string[] {
+export function nameConflicts({ cluster, unmanaged }: Observed): readonly string[] {
   const { name } = cluster.metadata;
-  return [...strangers].sort().map((key) => {
+  return [...unmanaged].sort().map((key) => {
     const [kind = "", object = ""] = key.split("/");
     const labels = Object.entries(
       kind === "Secret" ? { [CLUSTER_LABEL]: name } : childLabels(name),

@@ -4,7 +4,7 @@ import { defaults, makeSpec } from "../../../../testing/model/plan.ts";
 import { observe } from "../../../../testing/model/scene.ts";
 import type { KVClusterSpec } from "../../api/types.ts";
 import { plan } from "../plan.ts";
-import { configMapFaults } from "./named-config-maps.ts";
+import { configMapErrors } from "./named-config-maps.ts";
 
 function issuerOf(name: string, key: string) {
   return {
@@ -28,21 +28,21 @@ function seen(configMaps: ReadonlyMap<string, readonly string[]>) {
 }
 
 test("a ConfigMap that the spec names and a key that it lacks are told with what to do", () => {
-  assert.deepEqual(configMapFaults(seen(new Map())), [
+  assert.deepEqual(configMapErrors(seen(new Map())), [
     "ConfigMap tokens of issuer dex in spec.auth.issuers does not exist: make it, key dex.json",
     "ConfigMap tokens of issuer vault in spec.auth.issuers does not exist: make it, key vault.json",
   ]);
-  assert.deepEqual(configMapFaults(seen(new Map([["tokens", ["dex.json"]]]))), [
+  assert.deepEqual(configMapErrors(seen(new Map([["tokens", ["dex.json"]]]))), [
     "ConfigMap tokens of issuer vault in spec.auth.issuers has no key vault.json: add it",
   ]);
-  assert.deepEqual(configMapFaults(seen(new Map([["tokens", ["dex.json", "vault.json"]]]))), []);
+  assert.deepEqual(configMapErrors(seen(new Map([["tokens", ["dex.json", "vault.json"]]]))), []);
 });
 
 test("it makes the cluster Degraded, whose nodes run all the same", () => {
-  const { status, story } = plan(seen(new Map()), defaults);
-  const told = (type: string) => status.conditions?.find((one) => one.type === type);
-  assert.equal(told("Degraded")?.reason, "ChildrenFaulty");
-  assert.match(told("Degraded")?.message ?? "", /ConfigMap tokens of issuer dex/);
+  const { status, statusEvents } = plan(seen(new Map()), defaults);
+  const reported = (type: string) => status.conditions?.find((one) => one.type === type);
+  assert.equal(reported("Degraded")?.reason, "Misconfigured");
+  assert.match(reported("Degraded")?.message ?? "", /ConfigMap tokens of issuer dex/);
   assert.equal(status.leader, "demo-0");
-  assert.ok(story.some(({ reason }) => reason === "ChildrenFaulty"));
+  assert.ok(statusEvents.some(({ reason }) => reason === "Misconfigured"));
 });

@@ -20,7 +20,7 @@ export function namedConfigMaps({ spec }: KVCluster): readonly NamedConfigMap[] 
 }
 
 /** What is missing, in words that say what to do. */
-export function configMapFaults({ cluster, configMaps }: Observed): readonly string[] {
+export function configMapErrors({ cluster, configMaps }: Observed): readonly string[] {
   return namedConfigMaps(cluster).flatMap(({ name, key, issuer }) => {
     const keys = configMaps.get(name);
     const what = `ConfigMap ${name} of issuer ${issuer} in spec.auth.issuers`;

@@ -8,7 +8,7 @@ import { isOwnedByRetention } from "../../desired/metadata.ts";
 import { describeMutation, explains } from "../../desired/mutations.ts";
 import type { Observed, ObservedClaim, ObservedOwnership } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
-import { isGoing } from "../facts/store-views.ts";
+import { isBeingDeleted } from "../facts/store-views.ts";
 import { neededSecrets } from "../secrets/secrets.ts";
 
 /**
@@ -18,7 +18,7 @@ import { neededSecrets } from "../secrets/secrets.ts";
 export function appliedRetention(observed: Observed): Retention {
   const { cluster, claims } = observed;
   const owned = [...claims, ...generatedSecrets(observed)]
-    .filter(({ isOwned, isDoomed }) => isOwned || isDoomed === true)
+    .filter(({ isOwned, hasDeletedOwner }) => isOwned || hasDeletedOwner === true)
     .map(({ name }) => name);
   const isLeft = planOwnership(observed).some(
     (action) => action.type === "setOwned" && !action.isOwned && owned.includes(action.name),
@@ -32,12 +32,12 @@ export function planOwnership(observed: Observed): readonly KubeAction[] {
   return [
     ...generatedSecrets(observed)
       .filter((live) => {
-        const isRight = live.isOwned === isOwned && live.isDoomed !== true;
-        return !isRight || lacksMetadata(observed, "Secret", live);
+        const isCurrent = live.isOwned === isOwned && live.hasDeletedOwner !== true;
+        return !isCurrent || lacksMetadata(observed, "Secret", live);
       })
       .map(({ name }) => ({ type: "setOwned", kind: "Secret", name, isOwned }) as const),
     ...claims
-      .filter((claim) => !isGoing(claim))
+      .filter((claim) => !isBeingDeleted(claim))
       .filter(
         (claim) =>
           claim.isOwned !== isClaimOwned(cluster, claim) ||
@@ -50,7 +50,7 @@ export function planOwnership(observed: Observed): readonly KubeAction[] {
 /** Updates the copy of the status on the claims (api/saved-status.ts). */
 export function planSavedStatus(observed: Observed): readonly KubeAction[] {
   return observed.claims
-    .filter((claim) => !isGoing(claim))
+    .filter((claim) => !isBeingDeleted(claim))
     .filter(({ name, unsaved = [] }) =>
       lacksMetadata(observed, "PersistentVolumeClaim", { name, lacks: unsaved }),
     )

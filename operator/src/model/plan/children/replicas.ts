@@ -50,8 +50,8 @@ function rememberedIn({ cluster }: Observed): readonly string[] {
 }
 
 function namesIn({ leaderView, views }: StoreViews): readonly string[] {
-  const told = leaderView === null ? views : [leaderView];
-  return told.flatMap(({ members }) => members.map(({ name }) => name));
+  const reported = leaderView === null ? views : [leaderView];
+  return reported.flatMap(({ members }) => members.map(({ name }) => name));
 }
 
 /** Nodes that the store's members needed when they were last known. */

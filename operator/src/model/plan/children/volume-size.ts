@@ -6,7 +6,7 @@
 import type { KVCluster } from "../../api/types.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
-import { isGoing } from "../facts/store-views.ts";
+import { isBeingDeleted } from "../facts/store-views.ts";
 
 function isLess(a: string, b: string): boolean {
   return (compareQuantities(a, b) ?? 0) < 0;
@@ -24,7 +24,7 @@ function grantedTo({ requested, capacity }: ObservedClaim): string {
 function findLarger({ cluster, claims }: Observed): ObservedClaim | null {
   let largest: ObservedClaim | null = null;
   for (const claim of claims) {
-    if (claim.phase !== "Bound" || isGoing(claim)) continue;
+    if (claim.phase !== "Bound" || isBeingDeleted(claim)) continue;
     const least = largest === null ? cluster.spec.storage.size : grantedTo(largest);
     if (isLess(least, grantedTo(claim))) largest = claim;
   }
@@ -41,7 +41,7 @@ export function withVolumeSize(observed: Observed): KVCluster {
 }
 
 /** What is wrong with the size of the spec, in words that say what to do. */
-export function sizeFaults(observed: Observed): readonly string[] {
+export function sizeErrors(observed: Observed): readonly string[] {
   const larger = findLarger(observed);
   if (larger === null) return [];
   const { size } = observed.cluster.spec.storage;

@@ -6,24 +6,24 @@ import type { Alarm } from "@kvcluster/protocol";
 import { stallsAfterMs } from "../limits.ts";
 import type { Problem } from "../status/condition.ts";
 import { type Facts, leaderOf } from "./facts.ts";
-import type { Place } from "./instances.ts";
+import type { Instance } from "./instances.ts";
 
 /** Whether the Service sends new connections to this pod. */
-export function isEndpoint(place: Place | null): boolean {
-  return place?.pod?.isReady === true && place.pod.deletingUntil === null;
+export function isEndpoint(instance: Instance | null): boolean {
+  return instance?.pod?.isReady === true && instance.pod.deletingUntil === null;
 }
 
 /** Whether the node itself serves, whatever the other containers of its pod do. */
-export function isNodeReady(place: Place | null): boolean {
-  return place?.node?.type === "responded" && place.node.isReady;
+export function isNodeReady(instance: Instance | null): boolean {
+  return instance?.node?.type === "responded" && instance.node.isReady;
 }
 
-function alarmsOf(place: Place | null): readonly Alarm[] {
-  return place?.node?.type === "responded" ? (place.node.alarms ?? []) : [];
+function alarmsOf(instance: Instance | null): readonly Alarm[] {
+  return instance?.node?.type === "responded" ? (instance.node.alarms ?? []) : [];
 }
 
-export function isAuditBlocked(place: Place | null): boolean {
-  return alarmsOf(place).some(({ code }) => code === "AUDIT_LOG_BLOCKED");
+export function isAuditBlocked(instance: Instance | null): boolean {
+  return alarmsOf(instance).some(({ code }) => code === "AUDIT_LOG_BLOCKED");
 }
 
 function describeAlarm(name: string, { message }: Alarm): string {
@@ -33,13 +33,13 @@ function describeAlarm(name: string, { message }: Alarm): string {
 /** Why every write that stores data is rejected. Returns null if some can succeed. */
 export function whyWritesAreRejected(facts: Facts): string | null {
   const leader = leaderOf(facts);
-  const full = alarmsOf(leader?.place ?? null).find(({ code }) => code === "DISK_FULL");
+  const full = alarmsOf(leader?.instance ?? null).find(({ code }) => code === "DISK_FULL");
   // Followers forward writes to the leader.
   if (leader !== null && full !== undefined) return describeAlarm(leader.name, full);
-  const endpoints = facts.places.filter(isEndpoint);
-  const rejections = endpoints.flatMap((place) => {
-    const alarm = alarmsOf(place).find(({ code }) => REJECTS_ALL.has(code));
-    return alarm === undefined ? [] : [describeAlarm(place.name, alarm)];
+  const endpoints = facts.instances.filter(isEndpoint);
+  const rejections = endpoints.flatMap((instance) => {
+    const alarm = alarmsOf(instance).find(({ code }) => REJECTS_ALL.has(code));
+    return alarm === undefined ? [] : [describeAlarm(instance.name, alarm)];
   });
   const isTotal = endpoints.length > 0 && rejections.length === endpoints.length;
   return isTotal ? rejections.join("; ") : null;
@@ -50,11 +50,11 @@ const REJECTS_ALL: ReadonlySet<string> = new Set<Alarm["code"]>(["DISK_FULL", "A
 /** The alarms of all nodes, full disks first. */
 export function findAlarms(facts: Facts): readonly Problem[] {
   const stall = whyWritesAreRejected(facts) === null ? {} : { stallsAfterMs: stallsAfterMs.slow };
-  const problems = facts.places.flatMap((place) =>
-    alarmsOf(place).map(
+  const problems = facts.instances.flatMap((instance) =>
+    alarmsOf(instance).map(
       (alarm): Problem => ({
         reason: alarm.code === "DISK_FULL" ? "DiskFull" : "WritesFailing",
-        message: describeAlarm(place.name, alarm),
+        message: describeAlarm(instance.name, alarm),
         ...stall,
       }),
     ),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeSpec } from "../../../../testing/model/plan.ts";
 import { respond } from "../../../../testing/model/steps.ts";
-import { begin, condition, type Life, run, told } from "../../../../testing/world/lifecycle.ts";
+import { begin, condition, type Life, reported, run } from "../../../../testing/world/lifecycle.ts";
 import { replaceMember } from "../steps/replace-member.ts";
 import { stuckPods } from "../steps/stuck-pods.ts";
 
@@ -22,7 +22,7 @@ function isWhole({ world }: Life): boolean {
 
 test("members on deleted claims are replaced one at a time, and the store serves on", () => {
   const life = begin();
-  told(life);
+  reported(life);
   deleteClaims(life);
   run(life, 1);
   assert.equal(condition(life, "Degraded"), "True ClaimDeleted");
@@ -33,7 +33,7 @@ test("members on deleted claims are replaced one at a time, and the store serves
   }
   assert.ok(isWhole(life));
   assert.equal(condition(life, "Degraded"), "False AsExpected");
-  const [first = ""] = told(life).filter((text) => text.startsWith("ClaimDeleted:"));
+  const [first = ""] = reported(life).filter((text) => text.startsWith("ClaimDeleted:"));
   assert.match(first, /demo-0: volume claim data-demo-0 was deleted, and its data exists only as/);
 });
 
@@ -59,7 +59,7 @@ test("a scale-down keeps the members whose data outlives their pods", () => {
   run(life, 80);
   assert.equal(life.world.store.voters().length, 3);
   assert.match(
-    told(life).join(),
+    reported(life).join(),
     /ScaleDownBlocked: .*without demo-2 too much data would go with pods: .* of demo-0 were/,
   );
   life.world.editSpec({ repair: makeSpec().repair });
@@ -98,17 +98,17 @@ test("once more nodes are wanted, a single node waits for them and asks for noth
 
 test("a pod that crashes stays while it is all that keeps the data of a member", () => {
   const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
-  const doomed = { isDeleting: true };
+  const atRisk = { isDeleting: true };
   const nodes = { 0: "unreachable", 1: "unreachable", 2: "unreachable" } as const;
   const scene = {
     ...{ leader: null, nodes, podChanges: { 0: crashing, 1: crashing, 2: crashing } },
-    claimChanges: { 0: doomed, 1: doomed, 2: doomed },
+    claimChanges: { 0: atRisk, 1: atRisk, 2: atRisk },
   };
   assert.match(
     String(respond(stuckPods, scene)),
     /^blocked RollFailing: .* and stay: .*data-demo-2/,
   );
-  assert.deepEqual(respond(stuckPods, { ...scene, claimChanges: { 0: doomed, 1: doomed } }), [
+  assert.deepEqual(respond(stuckPods, { ...scene, claimChanges: { 0: atRisk, 1: atRisk } }), [
     "deletePod demo-2",
   ]);
 });

@@ -25,8 +25,8 @@ import { type RestoreState, restoreStateOf } from "../recovery/restore-backup.ts
 import { type Recovery, recoveryOf } from "../recovery/state.ts";
 import { tlsStatusOf } from "../secrets/certificates.ts";
 import { encryptionStatusOf } from "../secrets/key-rotation.ts";
-import { startFaults } from "../secrets/secrets.ts";
-import { type Place, placesOf } from "./instances.ts";
+import { startErrors } from "../secrets/secrets.ts";
+import { type Instance, instancesOf } from "./instances.ts";
 import { type MemberFact, membersOf } from "./members.ts";
 import { inheritedStatus } from "./recreation.ts";
 import { extraMembers, storageMoveOf } from "./storage-move.ts";
@@ -49,7 +49,7 @@ export interface Facts {
   /** ms since the epoch. */
   readonly now: number;
   /** False in a plan that is made before the nodes were asked. */
-  readonly isSurveyed: boolean;
+  readonly hasQueriedNodes: boolean;
   /** Recorded, or found on the nodes; null: there is no store yet. */
   readonly clusterId: string | null;
   /** ID of the cluster whose retained claims a recreated KVCluster found, until it has an ID. */
@@ -62,7 +62,7 @@ export interface Facts {
   readonly members: readonly MemberFact[];
   readonly quorum: Quorum;
   /** Ordinals with a pod or a claim, ascending. */
-  readonly places: readonly Place[];
+  readonly instances: readonly Instance[];
   readonly statefulSet: ObservedStatefulSet | null;
   readonly rejectedPods: readonly RejectedPod[];
   /** Revision that every pod should have; null while the controller has not told it. */
@@ -70,7 +70,7 @@ export interface Facts {
   /** When pods were made whose members get no other certificates; null: none was. */
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
   /** Why a pod that starts now would hang or fail, in words. */
-  readonly startFaults: readonly string[];
+  readonly startErrors: readonly string[];
   /** Replicas that the StatefulSet is to have. */
   readonly replicas: number;
   readonly whenDeleted: Retention;
@@ -90,8 +90,8 @@ export function quorumOf(voters: number): number {
 export function factsOf(observed: Observed): Facts {
   const { cluster, statefulSet } = observed;
   const store = storeViewsOf(observed);
-  const places = placesOf(observed, store);
-  const members = membersOf(cluster, store, places);
+  const instances = instancesOf(observed, store);
+  const members = membersOf(cluster, store, instances);
   // A quorum can return after a request was accepted, for example while the KVCluster is paused.
   const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members);
   const recovery = isServing ? null : recoveryOf(observed);
@@ -101,19 +101,19 @@ export function factsOf(observed: Observed): Facts {
     cluster,
     spec: { ...cluster.spec, replicas: wanted },
     now: observed.now,
-    isSurveyed: observed.nodes.length > 0 || observed.pods.every(({ ip }) => ip === null),
+    hasQueriedNodes: observed.nodes.length > 0 || observed.pods.every(({ ip }) => ip === null),
     clusterId: store.clusterId,
     inheritedId: inheritedStatus(observed)?.clusterId ?? null,
     conflictingIds: store.conflict,
     leaderView: store.leaderView,
     members,
     quorum: countQuorum(members),
-    places,
+    instances,
     statefulSet,
     rejectedPods: observed.rejectedPods,
     updateRevision: revisionOf(statefulSet),
     formerKeys: observed.certificates?.formerKeys ?? null,
-    startFaults: startFaults(observed),
+    startErrors: startErrors(observed),
     replicas: recovery === null ? replicasOf(observed, store, wanted) : 0,
     whenDeleted: appliedRetention(observed),
     storageMove,
@@ -154,12 +154,12 @@ export function isWanted({ spec }: Facts, ordinal: number): boolean {
   return ordinal < spec.replicas;
 }
 
-export function memberAt({ members }: Facts, place: Place): MemberFact | null {
-  return members.find(({ name }) => name === place.name) ?? null;
+export function memberAt({ members }: Facts, instance: Instance): MemberFact | null {
+  return members.find(({ name }) => name === instance.name) ?? null;
 }
 
 /** Whether its node would have something else after a restart that it needs. */
-export function isOutdated(facts: Facts, { pod }: Place): boolean {
+export function isOutdated(facts: Facts, { pod }: Instance): boolean {
   return (
     facts.updateRevision !== null &&
     pod !== null &&

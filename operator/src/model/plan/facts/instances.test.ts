@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { observe } from "../../../../testing/model/scene.ts";
-import { describePlace, placesOf } from "./instances.ts";
+import { describeInstance, instancesOf } from "./instances.ts";
 import { storeViewsOf } from "./store-views.ts";
 
 function described(reason: string): string {
@@ -11,9 +11,9 @@ function described(reason: string): string {
       ? { ...node, isReady: false, reasons: [reason] }
       : node,
   );
-  const [, place] = placesOf({ ...seen, nodes }, storeViewsOf(seen));
-  assert.ok(place !== undefined);
-  return describePlace(place);
+  const [, instance] = instancesOf({ ...seen, nodes }, storeViewsOf(seen));
+  assert.ok(instance !== undefined);
+  return describeInstance(instance);
 }
 
 test("why a node is not ready reads the same at each look, whatever stats the node tells", () => {

@@ -9,7 +9,7 @@ import type { StoreViews } from "./store-views.ts";
  * not who it is. `incompatible`: its program is older than its data, which is whole and must be
  * kept.
  */
-export type Standing =
+export type MemberState =
   | "absent"
   | "unreachable"
   | "starting"
@@ -21,18 +21,18 @@ export type Standing =
   | "removed"
   | "foreign";
 
-export interface Place {
+export interface Instance {
   readonly ordinal: number;
   readonly name: string;
   readonly pod: ObservedPod | null;
   readonly claim: ObservedClaim | null;
   readonly node: NodeView | null;
-  readonly standing: Standing;
+  readonly state: MemberState;
   /** Raft's id that the node has; null when it did not tell. */
   readonly nodeId: number | null;
 }
 
-export function placesOf(observed: Observed, store: StoreViews): readonly Place[] {
+export function instancesOf(observed: Observed, store: StoreViews): readonly Instance[] {
   const { pods, claims, nodes, cluster } = observed;
   const ordinals = new Set([...pods, ...claims].map(({ ordinal }) => ordinal));
   return [...ordinals]
@@ -43,12 +43,12 @@ export function placesOf(observed: Observed, store: StoreViews): readonly Place[
       const node = pod === null ? null : (nodes.find((one) => one.pod === pod.name) ?? null);
       const status = node?.type === "responded" ? node.status : null;
       const name = `${cluster.metadata.name}-${ordinal}`;
-      const standing = pod === null ? "absent" : standingOf(node, store);
-      return { ordinal, name, pod, claim, node, standing, nodeId: status?.node.id ?? null };
+      const state = pod === null ? "absent" : memberStateOf(node, store);
+      return { ordinal, name, pod, claim, node, state, nodeId: status?.node.id ?? null };
     });
 }
 
-function standingOf(node: NodeView | null, store: StoreViews): Standing {
+function memberStateOf(node: NodeView | null, store: StoreViews): MemberState {
   if (node === null || node.type === "unreachable") return "unreachable";
   const { phase, status } = node;
   if (phase === "starting" || phase === "blank") return phase;
@@ -100,17 +100,17 @@ export function isStuck(pod: ObservedPod, now: number): boolean {
 }
 
 /** Why a node is not ready, for people: `c-1 cannot be scheduled: …`. No running stats. */
-export function describePlace({ name, pod, node, standing }: Place): string {
+export function describeInstance({ name, pod, node, state }: Instance): string {
   if (pod === null) return `pod ${name} does not exist yet`;
   if (pod.deletingUntil !== null) {
-    const isMute = standing === "unreachable";
-    return `pod ${name} is being deleted${isMute ? " and does not respond" : ""}`;
+    const isUnreachable = state === "unreachable";
+    return `pod ${name} is being deleted${isUnreachable ? " and does not respond" : ""}`;
   }
   if (isUnscheduled(pod)) return `pod ${name} has no node: ${pod.problem ?? "being scheduled"}`;
   if (!pod.isReady && pod.problem !== null) return `pod ${name}: ${pod.problem}`;
-  if (standing === "unreachable") return `${name} does not respond`;
-  if (standing === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
-  if (standing !== "joined") return `${name} is ${standing}`;
+  if (state === "unreachable") return `${name} does not respond`;
+  if (state === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
+  if (state !== "joined") return `${name} is ${state}`;
   if (!pod.isReady && node?.type === "responded" && node.isReady) {
     return `pod ${name} is not ready, although its node is`;
   }

@@ -11,24 +11,29 @@ type Member = Pick<MemberFact, "name" | "nodeId">;
 
 /** Why a member's data is gone or unusable. Returns null if it may still exist. */
 export function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
-  const place = facts.places.find((one) => one.name === name);
-  const standing = place?.standing;
-  if (standing === "blank" || standing === "corrupt") return `${name} is ${standing}`;
-  if (standing === "foreign") return `${name} has the data of another cluster`;
+  const instance = facts.instances.find((one) => one.name === name);
+  const state = instance?.state;
+  if (state === "blank" || state === "corrupt") return `${name} is ${state}`;
+  if (state === "foreign") return `${name} has the data of another cluster`;
   // The member list may predate this node's removal, which has lowered the quorum.
-  if (standing === "removed") return null;
-  if (place?.nodeId != null) return place.nodeId === nodeId ? null : `${name} has another node ID`;
+  if (state === "removed") return null;
+  if (instance?.nodeId != null)
+    return instance.nodeId === nodeId ? null : `${name} has another node ID`;
   return hasNoVolume(facts, name) ? `${name} has lost its volume` : null;
 }
 
 /** A member's claim was bound once, so an unbound one is new. Caches get time to catch up. */
-function hasNoVolume({ now, rejectedPods, places }: Facts, name: string): boolean {
+function hasNoVolume({ now, rejectedPods, instances }: Facts, name: string): boolean {
   const isOld = (since: number): boolean => now - since > DEGRADED_AFTER_MS;
-  const claim = places.find((place) => place.name === name)?.claim ?? null;
+  const claim = instances.find((instance) => instance.name === name)?.claim ?? null;
   if (claim === null) {
     return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
   }
   return claim.phase === "Lost" || (claim.isUnprovisioned === true && isOld(claim.createdAt));
+}
+
+function namesOf(members: readonly Member[]): string {
+  return members.map(({ name }) => name).join(", ");
 }
 
 function mayFormQuorum(facts: Facts, voters: readonly Member[]): boolean {
@@ -42,8 +47,8 @@ function mayFormQuorum(facts: Facts, voters: readonly Member[]): boolean {
  * learners on their own. These are the sets of voters that the nodes may be using instead.
  */
 function otherVoterSets(facts: Facts): readonly (readonly Member[])[] {
-  const reported = facts.places.flatMap(({ standing, node }) => {
-    if (standing !== "joined" || node?.type !== "responded" || node.status === null) return [];
+  const reported = facts.instances.flatMap(({ state, node }) => {
+    if (state !== "joined" || node?.type !== "responded" || node.status === null) return [];
     const voters = node.status.members.filter(({ role }) => role === "voter");
     return [voters.map(({ name, id }) => ({ name, nodeId: id }))];
   });
@@ -66,16 +71,15 @@ export function whyRecoveryIsRequired(facts: Facts): string | null {
   const { name, namespace } = cluster.metadata;
   const survivors = members.filter((member) => whyDataIsGone(facts, member) === null);
   // A node halts on any damage, but its volume may hold the only copy of the latest writes.
-  const corrupt = members.filter(({ place }) => place?.standing === "corrupt");
+  const corrupt = members.filter(({ instance }) => instance?.state === "corrupt");
   const keep =
     corrupt.length === 0
       ? ""
-      : `Keep the volumes of ${corrupt.map((member) => member.name).join(", ")}, which may still ` +
-        "be partly readable. ";
+      : `Keep the volumes of ${namesOf(corrupt)}, which may still be partly readable. `;
   const remedy =
     survivors.length === 0
       ? `No member has usable data: restore a backup (docs/operations/backup.md). ${keep}`.trimEnd()
-      : `${keep}Don't delete the volumes of ${survivors.map((member) => member.name).join(", ")}. ` +
+      : `${keep}Don't delete the volumes of ${namesOf(survivors)}. ` +
         `To recover from them, run: kubectl kv recover ${name} -n ${namespace}`;
   const count = `at most ${left} of ${quorum.voters} voters have their data`;
   return `${count}, ${quorum.needed} are needed; ${lost.join("; ")}. Waiting won't help. ${remedy}`;

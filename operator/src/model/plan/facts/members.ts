@@ -3,7 +3,7 @@ import type { ClusterMember } from "@kvcluster/protocol";
 import type { KVCluster, MemberStatus } from "../../api/types.ts";
 import { ordinalOf } from "../../names.ts";
 import { CAUGHT_UP_LAG_MAX, LAGGING_LAG_MIN } from "../limits.ts";
-import type { Place } from "./instances.ts";
+import type { Instance } from "./instances.ts";
 import type { StoreViews } from "./store-views.ts";
 
 export interface MemberFact {
@@ -13,13 +13,13 @@ export interface MemberFact {
   readonly isLeader: boolean;
   /** Null: no pod of this cluster can have its name. */
   readonly ordinal: number | null;
-  readonly place: Place | null;
+  readonly instance: Instance | null;
   /** As the store has them; null when only the status remembers this member. */
   readonly addresses: { readonly peer: string; readonly client: string } | null;
   /** Entries that it lacks and the leader has; null when no leader told. */
   readonly lag: number | null;
   /** Its pod stands under another identity, or under none: nobody is this member any more. */
-  readonly isGhost: boolean;
+  readonly isOrphaned: boolean;
   /** The leader has heard from it within the last election timeout. */
   readonly isHeard: boolean;
   /** It responds as this member and takes part in votes, whether or not it is ready. */
@@ -43,13 +43,13 @@ type Member = Omit<ClusterMember, "incarnation" | "peerAddress" | "clientAddress
 export function membersOf(
   cluster: KVCluster,
   store: StoreViews,
-  places: readonly Place[],
+  instances: readonly Instance[],
 ): readonly MemberFact[] {
   const remembered = rememberedMembers(cluster);
-  const told = remembered.length > 0 ? remembered : (store.newestView?.members ?? []);
-  const members: readonly Member[] = store.leaderView?.members ?? told;
+  const reported = remembered.length > 0 ? remembered : (store.newestView?.members ?? []);
+  const members: readonly Member[] = store.leaderView?.members ?? reported;
   return members
-    .map((member) => factOf(member, { cluster, store, places }))
+    .map((member) => factOf(member, { cluster, store, instances }))
     .sort((a, b) => (a.ordinal ?? -1) - (b.ordinal ?? -1) || a.nodeId - b.nodeId);
 }
 
@@ -64,18 +64,18 @@ function rememberedMembers({ status }: KVCluster): readonly Member[] {
 interface Surroundings {
   readonly cluster: KVCluster;
   readonly store: StoreViews;
-  readonly places: readonly Place[];
+  readonly instances: readonly Instance[];
 }
 
-function factOf(member: Member, { cluster, store, places }: Surroundings): MemberFact {
+function factOf(member: Member, { cluster, store, instances }: Surroundings): MemberFact {
   const { name, id: nodeId, peerAddress, clientAddress } = member;
   const { leaderView } = store;
-  const place = places.find((one) => one.name === name) ?? null;
-  const node = place?.node?.type === "responded" ? place.node : null;
-  const takesPart = place?.standing === "joined" && place.nodeId === nodeId;
+  const instance = instances.find((one) => one.name === name) ?? null;
+  const node = instance?.node?.type === "responded" ? instance.node : null;
+  const takesPart = instance?.state === "joined" && instance.nodeId === nodeId;
   const isLeader = leaderView?.node.id === nodeId;
   const isHeard = isLeader || (leaderView !== null && member.healthy === true);
-  const isStaying = place?.pod?.deletingUntil === null;
+  const isStaying = instance?.pod?.deletingUntil === null;
   const isFit = node?.phase === "draining" || (node?.phase === "serving" && node.isReady);
   const isHealthy = takesPart && isHeard && isStaying && isFit;
   const lag = lagOf(
@@ -89,15 +89,15 @@ function factOf(member: Member, { cluster, store, places }: Surroundings): Membe
     isVoter: member.role === "voter",
     isLeader,
     ordinal: ordinalOf(cluster.metadata.name, name),
-    place,
+    instance,
     addresses: hasAddresses ? { peer: peerAddress, client: clientAddress } : null,
     lag,
-    isGhost: isGhost(place, nodeId),
+    isOrphaned: isOrphaned(instance, nodeId),
     isHeard,
     takesPart,
     isHealthy,
     isCaughtUp: isHealthy && lag !== null && lag <= CAUGHT_UP_LAG_MAX,
-    health: healthOf({ place, isHealthy, lag, isKnown: leaderView !== null }),
+    health: healthOf({ instance, isHealthy, lag, isKnown: leaderView !== null }),
   };
 }
 
@@ -116,23 +116,23 @@ export function describeLag(lag: number): string {
   return `up to ${bound} entries behind the leader`;
 }
 
-function isGhost(place: Place | null, nodeId: number): boolean {
-  if (place === null) return false;
-  if (place.standing === "blank" || place.standing === "removed") return true;
-  return place.nodeId !== null && place.nodeId !== nodeId;
+function isOrphaned(instance: Instance | null, nodeId: number): boolean {
+  if (instance === null) return false;
+  if (instance.state === "blank" || instance.state === "removed") return true;
+  return instance.nodeId !== null && instance.nodeId !== nodeId;
 }
 
 interface HealthSources {
-  readonly place: Place | null;
+  readonly instance: Instance | null;
   readonly isHealthy: boolean;
   readonly lag: number | null;
   /** A leader told about the members. */
   readonly isKnown: boolean;
 }
 
-function healthOf({ place, isHealthy, lag, isKnown }: HealthSources): MemberStatus["health"] {
-  if (place?.standing === "corrupt" || place?.standing === "incompatible") return place.standing;
+function healthOf({ instance, isHealthy, lag, isKnown }: HealthSources): MemberStatus["health"] {
+  if (instance?.state === "corrupt" || instance?.state === "incompatible") return instance.state;
   if (isHealthy) return (lag ?? 0) > LAGGING_LAG_MIN ? "lagging" : "healthy";
-  if (place?.standing === "joined" && !isKnown) return "unknown";
+  if (instance?.state === "joined" && !isKnown) return "unknown";
   return "unreachable";
 }

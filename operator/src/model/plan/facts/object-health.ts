@@ -13,10 +13,10 @@ import type { Facts } from "./facts.ts";
 
 /** Why the Service for clients can't reach the pods. Returns null if it can. */
 export function whyUnroutable(observed: Observed): string | null {
-  return serviceFault(observed, childNames(observed.cluster.metadata.name).clientService);
+  return serviceError(observed, childNames(observed.cluster.metadata.name).clientService);
 }
 
-function serviceFault({ cluster, children }: Observed, name: string): string | null {
+function serviceError({ cluster, children }: Observed, name: string): string | null {
   const service = children.get(`Service/${name}`);
   if (service === undefined) return `Service ${name} is missing`;
   const { statefulSet } = childNames(cluster.metadata.name);
@@ -44,22 +44,22 @@ function listAt(object: KubeObject, ...path: readonly string[]): readonly unknow
 export function findObjectProblems(observed: Observed): readonly Problem[] {
   const { clientService, headlessService } = childNames(observed.cluster.metadata.name);
   const services = [clientService, headlessService].flatMap((name): readonly Problem[] => {
-    const message = serviceFault(observed, name);
+    const message = serviceError(observed, name);
     if (message === null) return [];
     const grace = { symptom: `Unroutable/${name}`, ms: DEGRADED_AFTER_MS };
     return [{ reason: "ObjectFailing", message, grace, stallsAfterMs: stallsAfterMs.rejected }];
   });
   const others = [...observed.children].flatMap(([key, object]): readonly Problem[] => {
-    const fault = objectFault(object);
-    if (fault === null) return [];
-    const message = `${object.kind} ${object.metadata.name} ${fault}`;
+    const error = objectError(object);
+    if (error === null) return [];
+    const message = `${object.kind} ${object.metadata.name} ${error}`;
     const grace = { symptom: `ObjectFailing/${key}`, ms: PROVISIONED_WITHIN_MS };
     return [{ reason: "ObjectFailing", message, grace }];
   });
   return [...services, ...others.toSorted((a, b) => a.message.localeCompare(b.message))];
 }
 
-function objectFault(object: KubeObject): string | null {
+function objectError(object: KubeObject): string | null {
   if (object.metadata.deletionTimestamp !== undefined) {
     return "is stuck in deletion, so it can't be updated or recreated: check its finalizers";
   }
@@ -78,8 +78,8 @@ function objectFault(object: KubeObject): string | null {
 }
 
 /** Volume claims that are lost, unbound, or smaller than requested. */
-export function findVolumeProblems({ places, replicas }: Facts): readonly Problem[] {
-  return places.flatMap(({ claim, ordinal }) =>
+export function findVolumeProblems({ instances, replicas }: Facts): readonly Problem[] {
+  return instances.flatMap(({ claim, ordinal }) =>
     claim === null || claim.isDeleting || ordinal >= replicas ? [] : claimProblems(claim),
   );
 }

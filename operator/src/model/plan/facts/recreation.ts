@@ -5,7 +5,7 @@
 import type { SavedStatus } from "../../api/saved-status.ts";
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { Observed } from "../../observed.ts";
-import { isGoing, storeViewsOf } from "./store-views.ts";
+import { isBeingDeleted, storeViewsOf } from "./store-views.ts";
 
 /**
  * The status that an earlier KVCluster of this name saved on its retained claims. Null if there is
@@ -14,7 +14,7 @@ import { isGoing, storeViewsOf } from "./store-views.ts";
 export function inheritedStatus({ cluster, claims }: Observed): SavedStatus | null {
   if (cluster.status?.clusterId !== undefined) return null;
   // The operator updates claims in this order, so the first copy is the newest.
-  const claim = claims.find((one) => !isGoing(one) && one.savedStatus !== undefined);
+  const claim = claims.find((one) => !isBeingDeleted(one) && one.savedStatus !== undefined);
   return claim?.savedStatus ?? null;
 }
 

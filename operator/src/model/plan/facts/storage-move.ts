@@ -45,7 +45,7 @@ export function storageMoveOf(
   const { replicas } = cluster.spec;
   const before = cluster.status?.storageMove;
   const misplaced = members.filter(
-    ({ place }) => place?.claim != null && hasWrongClass(cluster, place.claim),
+    ({ instance }) => instance?.claim != null && hasWrongClass(cluster, instance.claim),
   );
   const remaining = misplaced.map(({ name }) => name);
   if (replicas === 0) {

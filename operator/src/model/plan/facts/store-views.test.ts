@@ -35,10 +35,10 @@ test("answers of another cluster's nodes do not count", () => {
 });
 
 test("an id is not adopted from data that go with a cluster that was deleted", () => {
-  for (const going of [{ isDeleting: true }, { isDoomed: true }]) {
-    const claimChanges = { 0: going, 1: going, 2: going };
+  for (const deleted of [{ isDeleting: true }, { hasDeletedOwner: true }]) {
+    const claimChanges = { 0: deleted, 1: deleted, 2: deleted };
     assert.equal(storeViewsOf(observe({ status: {}, claimChanges })).clusterId, null);
-    const one = storeViewsOf(observe({ status: {}, claimChanges: { 1: going } }));
+    const one = storeViewsOf(observe({ status: {}, claimChanges: { 1: deleted } }));
     assert.equal(one.clusterId, "a".repeat(32));
     assert.equal(storeViewsOf(observe({ claimChanges })).leaderView?.node.name, "demo-0");
   }

@@ -24,14 +24,14 @@ export interface StoreViews {
 }
 
 /** Data of a KVCluster of this name that was deleted: they are gone in a moment. */
-export function isGoing({ isDeleting, isDoomed }: ObservedClaim): boolean {
-  return isDeleting || isDoomed === true;
+export function isBeingDeleted({ isDeleting, hasDeletedOwner }: ObservedClaim): boolean {
+  return isDeleting || hasDeletedOwner === true;
 }
 
 /** Nodes on claims that stay: an id that goes with its data is none to remember. */
 function lastingOf({ nodes, pods, claims }: Observed): readonly NodeView[] {
-  const going = new Set(claims.filter(isGoing).map(({ ordinal }) => ordinal));
-  const names = new Set(pods.filter(({ ordinal }) => going.has(ordinal)).map(({ name }) => name));
+  const deleted = new Set(claims.filter(isBeingDeleted).map(({ ordinal }) => ordinal));
+  const names = new Set(pods.filter(({ ordinal }) => deleted.has(ordinal)).map(({ name }) => name));
   return nodes.filter(({ pod }) => !names.has(pod));
 }
 

@@ -8,7 +8,7 @@ import { paths } from "../../names.ts";
 import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
-import { describePlace } from "../facts/instances.ts";
+import { describeInstance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { READY_PODS_WAIT_MS } from "../limits.ts";
 import type { Recovery } from "./state.ts";
@@ -35,7 +35,7 @@ interface Verdict {
  */
 export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
   // Before the nodes are queried, every store looks as if it had no quorum.
-  if (!facts.isSurveyed) return [];
+  if (!facts.hasQueriedNodes) return [];
   const actions: KubeAction[] = [];
   let running = facts.recovery?.request ?? null;
   for (const request of restores) {
@@ -102,10 +102,10 @@ function admit(facts: Facts, request: KVRestore): Verdict {
 }
 
 /** A silent node may be overloaded, or reject the operator's token after its Secret changed. */
-function isReadyButUnreachable({ place }: MemberFact): boolean {
+function isReadyButUnreachable({ instance }: MemberFact): boolean {
   return (
-    (place?.standing === "unreachable" || place?.standing === "silent") &&
-    place.pod?.isReady === true
+    (instance?.state === "unreachable" || instance?.state === "silent") &&
+    instance.pod?.isReady === true
   );
 }
 
@@ -117,17 +117,17 @@ function pendingMs({ status }: KVRestore, now: number): number {
 
 /** A running pod can hold the only copy of a deleted volume claim or Secret. */
 function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
-  const doomed = facts.places
+  const atRisk = facts.instances
     .filter(({ name }) => !spec.salvage.skipMembers.includes(name))
     .filter(({ claim, pod }) => claim?.isDeleting === true && pod?.nodeName != null)
-    .filter(({ standing }) => standing !== "blank")
+    .filter(({ state }) => state !== "blank")
     .map(
       ({ name, claim }) =>
         `volume claim ${claim?.name} was deleted, so stopping ${name} would destroy its data: ` +
         `copy ${paths.dataDir} from the pod for "kv snapshot salvage", or add ${name} to ` +
         "spec.salvage.skipMembers to give the data up",
     );
-  return [...doomed, ...facts.startFaults];
+  return [...atRisk, ...facts.startErrors];
 }
 
 function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recovery): Verdict {
@@ -160,12 +160,12 @@ function reportStart(facts: Facts, { status }: KVRestore): Verdict {
   return { phase: "Succeeded", reason: "Recovered", message, details };
 }
 
-function describeStart({ places }: Facts): Pick<Verdict, "message" | "isBlocked"> {
+function describeStart({ instances }: Facts): Pick<Verdict, "message" | "isBlocked"> {
   const waiting = "waiting for the first node of the new cluster";
-  const first = places.find(({ ordinal }) => ordinal === 0);
+  const first = instances.find(({ ordinal }) => ordinal === 0);
   if (first?.pod?.deletingUntil !== null) return { message: waiting };
-  const state = describePlace(first);
-  const isLost = first.standing === "blank" || first.standing === "corrupt";
+  const state = describeInstance(first);
+  const isLost = first.state === "blank" || first.state === "corrupt";
   if (!isLost) return { message: `${waiting}: ${state}` };
   const remedy = "keep the old volume claims, and salvage one (docs/operations/recovery.md)";
   return { message: `the recovered volume was lost (${state}): ${remedy}`, isBlocked: true };

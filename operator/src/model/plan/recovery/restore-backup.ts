@@ -10,8 +10,8 @@ import type { KubeObject } from "../../kube-object.ts";
 import { INTENT_ANNOTATION, restorePodName } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
-import { isGoing } from "../facts/store-views.ts";
-import { startFaults } from "../secrets/secrets.ts";
+import { isBeingDeleted } from "../facts/store-views.ts";
+import { startErrors } from "../secrets/secrets.ts";
 
 export type RestoreState =
   /** Claim and pod are made, or there already. */
@@ -31,9 +31,9 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
   const { cluster, statefulSet, claims } = observed;
   if (cluster.spec.bootstrap.restore === undefined) return null;
   if (clusterId !== null || statefulSet !== null) return null;
-  const others = claims.filter((claim) => claim.isForRestore !== true || isGoing(claim));
+  const others = claims.filter((claim) => claim.isForRestore !== true || isBeingDeleted(claim));
   const names = others.map(({ name }) => name).join(", ");
-  if (others.some((claim) => !isGoing(claim))) {
+  if (others.some((claim) => !isBeingDeleted(claim))) {
     const choice =
       "delete them to restore the backup, or remove spec.bootstrap.restore to use them";
     return {
@@ -42,8 +42,8 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
     };
   }
   if (others.length > 0) return { type: "waiting", why: `waits for claims ${names} to go` };
-  const faults = startFaults(observed);
-  if (faults.length > 0) return { type: "waiting", why: faults.join("; ") };
+  const errors = startErrors(observed);
+  if (errors.length > 0) return { type: "waiting", why: errors.join("; ") };
   return podStateOf(observed);
 }
 

@@ -29,18 +29,18 @@ export function renewalWants(cluster: KVCluster, now: number): RenewalWants {
 }
 
 export function planCertificates(observed: Observed): readonly KubeAction[] {
-  const { cluster, certificates, now, strangers } = observed;
+  const { cluster, certificates, now, unmanaged } = observed;
   const wants = renewalWants(cluster, now);
   if (certificates === undefined) return [];
   const own = childNames(cluster.metadata.name);
   const names = [own.caSecret, own.certificateSecret, own.peerCertificatesSecret];
-  if (names.some((name) => strangers.has(`Secret/${name}`))) return [];
+  if (names.some((name) => unmanaged.has(`Secret/${name}`))) return [];
   const renewal = planRenewal(certificates, wants);
   return renewal === null ? [] : [{ type: "renewCertificates", why: renewal.why }];
 }
 
 /** Why a pod that starts now would wait for its certificates, or show one that isn't valid. */
-export function certificateFaults({ cluster, certificates, now }: Observed): readonly string[] {
+export function certificateErrors({ cluster, certificates, now }: Observed): readonly string[] {
   if (certificates === undefined) return [];
   const present = new Set(certificates.certificates.map(({ name }) => name));
   const own = childNames(cluster.metadata.name);
@@ -61,7 +61,7 @@ function lifetimeText({ notBefore, notAfter }: Lifetime): string {
 }
 
 /** Why cert-manager issues nothing, in words that say what to do. */
-export function certManagerFaults({
+export function certManagerErrors({
   cluster,
   capabilities,
   children,

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/scene.ts";
 import type { KVClusterSpec, KVClusterStatus } from "../../api/types.ts";
-import type { Observed, ObservedKeyRing, ToldKeys } from "../../observed.ts";
+import type { Observed, ObservedKeyRing, ReportedKeys } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
 import { factsOf } from "../facts/facts.ts";
 import {
   encryptionStatusOf,
-  keyRingFaults,
-  keyRotationFaults,
+  keyRingErrors,
+  keyRotationErrors,
   planKeyRotation,
   RING_KEYS_MAX,
 } from "./key-rotation.ts";
@@ -22,12 +22,18 @@ interface Given {
   readonly spec?: KVClusterSpec["encryption"];
   readonly ring?: Partial<ObservedKeyRing>;
   /** null: the leader didn't tell. Left out: all nodes need the active key only. */
-  readonly told?: ToldKeys | null;
+  readonly reported?: ReportedKeys | null;
   readonly status?: KVClusterStatus["encryption"];
   readonly hours?: number;
 }
 
-function observedWith({ spec = encryption, ring = {}, told, status, hours = 0 }: Given): Observed {
+function observedWith({
+  spec = encryption,
+  ring = {},
+  reported,
+  status,
+  hours = 0,
+}: Given): Observed {
   const keyRing = { ...first, ...ring };
   const settled = {
     sealingKey: keyRing.active,
@@ -41,7 +47,7 @@ function observedWith({ spec = encryption, ring = {}, told, status, hours = 0 }:
   });
   const [leader, ...others] = observed.nodes;
   assert.ok(leader?.type === "responded");
-  const keys = told === undefined ? settled : told;
+  const keys = reported === undefined ? settled : reported;
   const leading = keys === null ? leader : { ...leader, keys };
   return { ...observed, now: NOW + hours * HOUR, nodes: [leading, ...others] };
 }
@@ -71,16 +77,16 @@ test("no key is replaced or deleted while anything isn't known, or a rotation go
   const status = { activeKey: "k2", activeSince: at(0), olderKeys };
   const due = { ring, status, hours: 20 };
   assert.deepEqual(actionsFor(due), ["delete k1"]);
-  const needs = (neededBy: readonly string[]): ToldKeys["needs"] => [{ id: "k1", neededBy }];
-  const obstacles: readonly (ToldKeys | null)[] = [
+  const needs = (neededBy: readonly string[]): ReportedKeys["needs"] => [{ id: "k1", neededBy }];
+  const obstacles: readonly (ReportedKeys | null)[] = [
     null,
     { sealingKey: null, needs: needs([]) },
     { sealingKey: "k1", needs: needs([]) },
     { sealingKey: "k2", needs: needs(["demo-2"]) },
     { sealingKey: "k2", needs: [] },
   ];
-  for (const told of obstacles) {
-    assert.deepEqual(actionsFor({ ...due, told }), [], JSON.stringify(told));
+  for (const reported of obstacles) {
+    assert.deepEqual(actionsFor({ ...due, reported }), [], JSON.stringify(reported));
   }
 });
 
@@ -88,18 +94,18 @@ test("a rotation runs to its end, whatever is forgotten in between", () => {
   let ring = first;
   let sealingKey = "k1";
   let status: KVClusterStatus["encryption"];
-  const told: string[] = [];
+  const reported: string[] = [];
   for (let hours = 0; hours <= 30; hours += 1) {
     // The nodes get a new key within an hour, and need the former one for another hour.
     const needs = ring.keys.map((id) => ({
       id,
       neededBy: id === ring.active || sealingKey !== ring.active ? ["demo-1"] : [],
     }));
-    const observed = observedWith({ ring, told: { sealingKey, needs }, status, hours });
+    const observed = observedWith({ ring, reported: { sealingKey, needs }, status, hours });
     sealingKey = ring.active;
     // The operator is killed after every third write to the Secret, before it writes the status.
     for (const action of planKeyRotation(observed)) {
-      told.push(`${hours} ${action.type}`);
+      reported.push(`${hours} ${action.type}`);
       if (action.type === "rotateKey") {
         const active = `k${hours}`;
         ring = { ...ring, active, keys: [...ring.keys, active] };
@@ -110,7 +116,7 @@ test("a rotation runs to its end, whatever is forgotten in between", () => {
     }
     if (hours % 3 !== 1) status = encryptionStatusOf(observed);
   }
-  assert.deepEqual(told, ["10 rotateKey", "15 deleteKeys", "21 rotateKey", "26 deleteKeys"]);
+  assert.deepEqual(reported, ["10 rotateKey", "15 deleteKeys", "21 rotateKey", "26 deleteKeys"]);
   assert.equal(ring.keys.length, 1);
 });
 
@@ -130,9 +136,9 @@ test("a key ring that can't be rotated is a fault, which says what to do", () =>
     [{ keys }, /has 200 encryption keys, so no more are made: set spec.encryption.delete/],
   ] as const) {
     const given = { ring, hours: 10 };
-    assert.match(keyRotationFaults(observedWith(given)).join(), message);
+    assert.match(keyRotationErrors(observedWith(given)).join(), message);
     assert.deepEqual(actionsFor(given), []);
-    assert.deepEqual(keyRotationFaults(observedWith({ ...given, spec: {} })), []);
+    assert.deepEqual(keyRotationErrors(observedWith({ ...given, spec: {} })), []);
   }
 });
 
@@ -146,16 +152,16 @@ test("a full key ring gets room again once old keys may be deleted", () => {
 });
 
 test("a key ring that was replaced by an older one is a fault before a node restarts", () => {
-  const faultsWith = (neededBy: readonly string[]): string => {
-    const told = { sealingKey: "k2", needs: [{ id: "k2", neededBy }] };
-    const observed = observedWith({ spec: {}, told });
-    assert.deepEqual(factsOf(observed).startFaults, keyRingFaults(observed));
-    return keyRingFaults(observed).join();
+  const errorsWith = (neededBy: readonly string[]): string => {
+    const reported = { sealingKey: "k2", needs: [{ id: "k2", neededBy }] };
+    const observed = observedWith({ spec: {}, reported });
+    assert.deepEqual(factsOf(observed).startErrors, keyRingErrors(observed));
+    return keyRingErrors(observed).join();
   };
-  assert.match(faultsWith(["demo-0", "demo-1"]), /^Secret demo-keyring lacks k2, which stored /);
-  assert.equal(faultsWith(["demo-1"]), "", "a member that hasn't announced what it needs");
+  assert.match(errorsWith(["demo-0", "demo-1"]), /^Secret demo-keyring lacks k2, which stored /);
+  assert.equal(errorsWith(["demo-1"]), "", "a member that hasn't announced what it needs");
   const wrapped = { ring: { isWrapped: true }, spec: {} };
-  assert.match(keyRingFaults(observedWith(wrapped)).join(), /set spec.encryption.keyServiceSocket/);
+  assert.match(keyRingErrors(observedWith(wrapped)).join(), /set spec.encryption.keyServiceSocket/);
   const keyServiceSocket = "/run/kms/socket";
-  assert.deepEqual(keyRingFaults(observedWith({ ...wrapped, spec: { keyServiceSocket } })), []);
+  assert.deepEqual(keyRingErrors(observedWith({ ...wrapped, spec: { keyServiceSocket } })), []);
 });

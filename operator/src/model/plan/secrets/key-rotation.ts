@@ -6,7 +6,7 @@
  */
 import type { EncryptionStatus } from "../../api/types.ts";
 import { keyRingSecretName } from "../../desired/pod/volumes.ts";
-import type { Observed, ObservedKeyRing, ToldKeys } from "../../observed.ts";
+import type { Observed, ObservedKeyRing, ReportedKeys } from "../../observed.ts";
 import { formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import { storeViewsOf } from "../facts/store-views.ts";
@@ -20,7 +20,7 @@ function keyRingOf({ cluster, secrets }: Observed): ObservedKeyRing | null {
 }
 
 /** As the leader told; null: it isn't known. */
-function toldKeysOf(observed: Observed): ToldKeys | null {
+function reportedKeysOf(observed: Observed): ReportedKeys | null {
   const { leaderView } = storeViewsOf(observed);
   if (leaderView === null) return null;
   const leader = observed.nodes.find(
@@ -30,12 +30,12 @@ function toldKeysOf(observed: Observed): ToldKeys | null {
 }
 
 /** Whether all nodes have said that they don't need a key. */
-function isUnneeded(told: ToldKeys | null, ring: ObservedKeyRing, id: string): boolean {
+function isUnneeded(reported: ReportedKeys | null, ring: ObservedKeyRing, id: string): boolean {
   return (
-    told !== null &&
-    told.sealingKey === ring.active &&
+    reported !== null &&
+    reported.sealingKey === ring.active &&
     id !== ring.active &&
-    told.needs.some((key) => key.id === id && key.neededBy.length === 0)
+    reported.needs.some((key) => key.id === id && key.neededBy.length === 0)
   );
 }
 
@@ -46,12 +46,12 @@ export function encryptionStatusOf(observed: Observed): EncryptionStatus | undef
   const before = cluster.status?.encryption;
   const ring = keyRingOf(observed);
   if (ring === null) return before;
-  const told = toldKeysOf(observed);
+  const reported = reportedKeysOf(observed);
   const olderKeys = ring.keys
     .filter((id) => id !== ring.active)
     .map((id) => {
       const known = before?.olderKeys.find((key) => key.id === id)?.unneededSince;
-      const since = known ?? (isUnneeded(told, ring, id) ? formatTime(now) : undefined);
+      const since = known ?? (isUnneeded(reported, ring, id) ? formatTime(now) : undefined);
       return { id, ...(since === undefined ? {} : { unneededSince: since }) };
     });
   return { activeKey: ring.active, activeSince: activeSinceOf(observed, ring), olderKeys };
@@ -76,22 +76,22 @@ export function planKeyRotation(observed: Observed): readonly KubeAction[] {
   const { rotateEvery, deleteOldKeysAfter } = cluster.spec.encryption;
   const status = encryptionStatusOf(observed);
   const ring = keyRingOf(observed);
-  const told = toldKeysOf(observed);
-  if (status === undefined || ring === null || foreignFault(observed, ring) !== null) return [];
-  const isSettled = status.olderKeys.every(({ id }) => isUnneeded(told, ring, id));
-  if (!isSettled || told?.sealingKey !== ring.active) return [];
+  const reported = reportedKeysOf(observed);
+  if (status === undefined || ring === null || whyUnmanaged(observed, ring) !== null) return [];
+  const isSettled = status.olderKeys.every(({ id }) => isUnneeded(reported, ring, id));
+  if (!isSettled || reported?.sealingKey !== ring.active) return [];
   const change = { secret: keyRingSecretName(cluster), activeKey: ring.active };
   const old = status.olderKeys.filter(({ unneededSince }) =>
     isDue(unneededSince, deleteOldKeysAfter, now),
   );
   if (old.length > 0) return [{ type: "deleteKeys", ...change, keys: old.map(({ id }) => id) }];
-  const hasRoom = ring.keys.length < RING_KEYS_MAX;
+  const isBelowLimit = ring.keys.length < RING_KEYS_MAX;
   const isOld = isDue(status.activeSince, rotateEvery, now);
-  return hasRoom && isOld ? [{ type: "rotateKey", ...change }] : [];
+  return isBelowLimit && isOld ? [{ type: "rotateKey", ...change }] : [];
 }
 
 /** Why the operator must not change a key ring; null: it may. */
-function foreignFault({ cluster }: Observed, ring: ObservedKeyRing): string | null {
+function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | null {
   const secret = `Secret ${keyRingSecretName(cluster)}`;
   const remedy = "rotate them by hand, and take spec.encryption.rotateEvery out";
   if (ring.isWrapped) {
@@ -103,12 +103,12 @@ function foreignFault({ cluster }: Observed, ring: ObservedKeyRing): string | nu
 }
 
 /** Why keys aren't rotated although they should be. */
-export function keyRotationFaults(observed: Observed): readonly string[] {
+export function keyRotationErrors(observed: Observed): readonly string[] {
   const { cluster } = observed;
   const ring = keyRingOf(observed);
   if (ring === null || cluster.spec.encryption.rotateEvery === undefined) return [];
   const secret = `Secret ${keyRingSecretName(cluster)}`;
-  const foreign = foreignFault(observed, ring);
+  const foreign = whyUnmanaged(observed, ring);
   if (foreign !== null) return [foreign];
   if (ring.keys.length < RING_KEYS_MAX) return [];
   return [
@@ -118,7 +118,7 @@ export function keyRotationFaults(observed: Observed): readonly string[] {
 }
 
 /** Why a node that starts now couldn't read the stored values. */
-export function keyRingFaults(observed: Observed): readonly string[] {
+export function keyRingErrors(observed: Observed): readonly string[] {
   const { cluster } = observed;
   const ring = keyRingOf(observed);
   if (ring === null) return [];
@@ -128,7 +128,7 @@ export function keyRingFaults(observed: Observed): readonly string[] {
   }
   const leader = storeViewsOf(observed).leaderView?.node.name ?? "";
   // The leader responds for itself. Of others, it may just not know yet that they need no key.
-  const lost = (toldKeysOf(observed)?.needs ?? [])
+  const lost = (reportedKeysOf(observed)?.needs ?? [])
     .filter(({ id, neededBy }) => neededBy.includes(leader) && !ring.keys.includes(id))
     .map(({ id }) => id);
   if (lost.length === 0) return [];

@@ -34,19 +34,19 @@ test("over forty years, clients that are a year late always trust a valid certif
   let count = 0;
   const made = (): string => `CA ${++count}`;
   let state = nothing;
-  const told: { readonly at: number; readonly trusted: ReadonlySet<string> }[] = [];
+  const reported: { readonly at: number; readonly trusted: ReadonlySet<string> }[] = [];
   let renewals = 0;
   for (let now = START; now < START + 40 * 365 * DAY; now += 5 * DAY) {
     const next = renew(state, wanted(now), made);
     if (next.certificates !== state.certificates) renewals += 1;
     state = next;
-    told.push({ at: now, trusted: new Set(state.caCerts.map(({ id }) => id)) });
+    reported.push({ at: now, trusted: new Set(state.caCerts.map(({ id }) => id)) });
     const { certificates, caCerts } = state;
     const [certificate] = certificates;
     assert.ok(certificate !== undefined && certificate.notBefore <= now);
     // A third is left, but for the days between two looks.
     assert.ok(certificate.notAfter - now > lifetimeMs / 3 - 6 * DAY, new Date(now).toISOString());
-    const late = told.findLast(({ at }) => at <= now - 365 * DAY) ?? told[0];
+    const late = reported.findLast(({ at }) => at <= now - 365 * DAY) ?? reported[0];
     assert.ok(late?.trusted.has(certificate.issuer ?? ""), new Date(now).toISOString());
     const signer = caCerts.find(({ id }) => id === certificate.issuer);
     assert.ok((signer?.notAfter ?? 0) >= certificate.notAfter, "it outlives its CA");
@@ -61,17 +61,17 @@ for (const trial of ["24h", "5m"]) {
     let count = 0;
     const made = (): string => `CA ${++count}`;
     const trialMs = durationMs(trial);
-    const told = [renew(nothing, wanted(START, trialMs), made)];
+    const reported = [renew(nothing, wanted(START, trialMs), made)];
     const stepsPerTrial = 10;
     for (let step = 1; step < 45 * stepsPerTrial; step += 1) {
       const now = START + (step * trialMs) / stepsPerTrial;
-      const before = told.at(-1) ?? nothing;
+      const before = reported.at(-1) ?? nothing;
       const state = renew(before, wanted(now, step < stepsPerTrial ? trialMs : lifetimeMs), made);
-      told.push(state);
+      reported.push(state);
       const [certificate] = state.certificates;
       assert.ok((certificate?.notAfter ?? 0) - now > trialMs / 5, `expires at step ${step}`);
       // As late as a certificate of the trial was valid.
-      const known = told[Math.max(0, step - stepsPerTrial)]?.caCerts ?? [];
+      const known = reported[Math.max(0, step - stepsPerTrial)]?.caCerts ?? [];
       assert.ok(
         known.some(({ id }) => id === certificate?.issuer),
         `not trusted at step ${step}`,

@@ -84,12 +84,12 @@ export function planRenewal(
   const [newest] = signers;
   const isLast = newest === undefined || isDue(newest, now);
   const ca = isLast ? successorOf(newest, wants) : null;
-  const faults = wants.names.flatMap((name) => {
+  const errors = wants.names.flatMap((name) => {
     const certificate = certificates.find((one) => one.name === name);
-    const why = certificate === undefined ? "it is new" : findFault(certificate, kept, wants);
+    const why = certificate === undefined ? "it is new" : findError(certificate, kept, wants);
     return why === null ? [] : [{ name, why }];
   });
-  const [first] = faults;
+  const [first] = errors;
   if (first === undefined && ca === null) return null;
   const signer = signers.findLast((one) => !isPast(one, SIGNS_FOR, now)) ?? newest ?? null;
   const leftMs = (signer?.notAfter ?? Number.POSITIVE_INFINITY) - now;
@@ -97,14 +97,14 @@ export function planRenewal(
     kept,
     ca,
     signer,
-    names: faults.map(({ name }) => name),
+    names: errors.map(({ name }) => name),
     lifetime: lifetimeFrom(now, Math.min(lifetimeMs, leftMs)),
     why: first?.why ?? "the CA gets a successor",
   };
 }
 
 /** Why a certificate has to be issued again, or null. */
-function findFault(
+function findError(
   certificate: ObservedCertificate,
   trusted: readonly ObservedCa[],
   { now, lifetimeMs }: RenewalWants,

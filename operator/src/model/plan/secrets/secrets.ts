@@ -8,9 +8,9 @@ import { childLabels, childNames, paths } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import type { CreateSecretAction, KubeAction } from "../action.ts";
 import { nameConflicts } from "../children/name-conflicts.ts";
-import { isGoing } from "../facts/store-views.ts";
-import { certificateFaults } from "./certificates.ts";
-import { keyRingFaults } from "./key-rotation.ts";
+import { isBeingDeleted } from "../facts/store-views.ts";
+import { certificateErrors } from "./certificates.ts";
+import { keyRingErrors } from "./key-rotation.ts";
 
 type Contents = CreateSecretAction["contents"];
 
@@ -64,7 +64,9 @@ function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
 function holdsData({ cluster, claims }: Observed): boolean {
   return (
     cluster.status?.clusterId !== undefined ||
-    claims.some((claim) => claim.phase === "Bound" && !isGoing(claim) && claim.isEmpty !== true)
+    claims.some(
+      (claim) => claim.phase === "Bound" && !isBeingDeleted(claim) && claim.isEmpty !== true,
+    )
   );
 }
 
@@ -80,8 +82,8 @@ function isIrreplaceable(observed: Observed, contents: Contents | null): boolean
   return contents === "peerSecret" && holdsData(observed);
 }
 
-function isStranger({ strangers }: Observed, name: string): boolean {
-  return strangers.has(`Secret/${name}`);
+function isUnmanaged({ unmanaged }: Observed, name: string): boolean {
+  return unmanaged.has(`Secret/${name}`);
 }
 
 function isToBeRestored({ spec, status }: KVCluster): boolean {
@@ -91,7 +93,7 @@ function isToBeRestored({ spec, status }: KVCluster): boolean {
 export function planSecrets(observed: Observed): readonly KubeAction[] {
   const { cluster, secrets } = observed;
   return neededSecrets(cluster).flatMap(({ name, contents }): readonly KubeAction[] => {
-    if (contents === null || secrets.has(name) || isStranger(observed, name)) return [];
+    if (contents === null || secrets.has(name) || isUnmanaged(observed, name)) return [];
     if (isIrreplaceable(observed, contents)) return [];
     const labels = childLabels(cluster.metadata.name);
     const isOwned = isOwnedByRetention(cluster);
@@ -99,18 +101,18 @@ export function planSecrets(observed: Observed): readonly KubeAction[] {
   });
 }
 
-/** As `secretFaults`, and those that the operator has still to make. */
-export function startFaults(observed: Observed): readonly string[] {
+/** As `secretErrors`, and those that the operator has still to make. */
+export function startErrors(observed: Observed): readonly string[] {
   const toMake = planSecrets(observed).flatMap((action) =>
     action.type === "createSecret" ? [`Secret ${action.name} is being made`] : [],
   );
   // A claim of others is in the way of a new node, not of one that restarts.
-  const strangers = new Set([...observed.strangers].filter((key) => key.startsWith("Secret/")));
+  const unmanaged = new Set([...observed.unmanaged].filter((key) => key.startsWith("Secret/")));
   return [
-    ...secretFaults(observed),
-    ...nameConflicts({ ...observed, strangers }),
+    ...secretErrors(observed),
+    ...nameConflicts({ ...observed, unmanaged }),
     ...toMake,
-    ...certificateFaults(observed),
+    ...certificateErrors(observed),
   ];
 }
 
@@ -132,9 +134,9 @@ function lossOf({ name, key, contents }: NeededSecret, cluster: KVCluster): stri
 }
 
 /** What keeps pods from starting, in words that say what to do. Never what is in a Secret. */
-export function secretFaults(observed: Observed): readonly string[] {
+export function secretErrors(observed: Observed): readonly string[] {
   const { cluster, secrets } = observed;
-  const faults = neededSecrets(cluster).flatMap(({ name, key, contents, namedBy }) => {
+  const errors = neededSecrets(cluster).flatMap(({ name, key, contents, namedBy }) => {
     const live = secrets.get(name);
     if (live === undefined) {
       if (contents === null && namedBy === undefined) {
@@ -143,11 +145,11 @@ export function secretFaults(observed: Observed): readonly string[] {
       if (contents === null) {
         return [`Secret ${name} of ${namedBy} does not exist: make it, key ${key}`];
       }
-      if (isStranger(observed, name)) return [];
+      if (isUnmanaged(observed, name)) return [];
       return isIrreplaceable(observed, contents) ? [lossOf({ name, key, contents }, cluster)] : [];
     }
     if (!live.keys.includes(key)) return [`Secret ${name} has no key ${key}: add it`];
-    return live.fault === null ? [] : [`Secret ${name}: ${live.fault}`];
+    return live.error === null ? [] : [`Secret ${name}: ${live.error}`];
   });
-  return [...faults, ...keyRingFaults(observed)];
+  return [...errors, ...keyRingErrors(observed)];
 }

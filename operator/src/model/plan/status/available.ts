@@ -3,7 +3,7 @@ import { selectorLabels } from "../../names.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/clients.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
-import { describePlace } from "../facts/instances.ts";
+import { describeInstance } from "../facts/instances.ts";
 import { whyRecoveryIsRequired } from "../facts/lost-quorum.ts";
 import type { MemberFact } from "../facts/members.ts";
 import { describeRecovery } from "../recovery/report.ts";
@@ -49,7 +49,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
 /** Why clients fail although there is a quorum. Returns null if they are served. */
 function findUnserved(facts: Facts, { whyUnroutable }: ChildrenPlan): Availability | null {
   if (whyUnroutable != null) return unavailable("NoEndpoints", whyUnroutable);
-  if (!facts.places.some(isEndpoint)) {
+  if (!facts.instances.some(isEndpoint)) {
     const pods = facts.members.map(describeMember).join("; ");
     return unavailable("NoEndpoints", `the store has a quorum, but no pod is ready: ${pods}`);
   }
@@ -64,11 +64,11 @@ export function isBeyondRepair({ reason }: Availability): boolean {
 
 /** Whether a majority of the voters runs, and the operator still knows no leader. */
 export function isLeaderless({ leaderView, members, quorum }: Facts): boolean {
-  const runs = ({ takesPart, place }: MemberFact): boolean =>
+  const runs = ({ takesPart, instance }: MemberFact): boolean =>
     takesPart ||
-    (place?.standing === "unreachable" &&
-      place.pod?.isStarted === true &&
-      !place.pod.isMachineSilent);
+    (instance?.state === "unreachable" &&
+      instance.pod?.isStarted === true &&
+      !instance.pod.isKubeletSilent);
   const running = members.filter((member) => member.isVoter && runs(member));
   return leaderView === null && running.length >= quorum.needed;
 }
@@ -79,14 +79,14 @@ const RECOVERY =
   "(docs/operations/backup.md)";
 
 /** Every wanted node responded that it has no data, although there was a store. */
-export function isDataLost({ clusterId, places, replicas, spec }: Facts): boolean {
+export function isDataLost({ clusterId, instances, replicas, spec }: Facts): boolean {
   if (clusterId === null || spec.replicas === 0) return false;
-  const blank = places.filter(({ standing }) => standing === "blank");
-  return blank.length >= replicas && places.every(({ pod, standing }) => isNothing(pod, standing));
+  const blank = instances.filter(({ state }) => state === "blank");
+  return blank.length >= replicas && instances.every(({ pod, state }) => isNothing(pod, state));
 }
 
-function isNothing(pod: unknown, standing: string): boolean {
-  return pod === null || standing === "blank";
+function isNothing(pod: unknown, state: string): boolean {
+  return pod === null || state === "blank";
 }
 
 function findWithoutLeader(facts: Facts): Availability {
@@ -97,9 +97,9 @@ function findWithoutLeader(facts: Facts): Availability {
   if (taking.length >= needed) {
     return unavailable("NoLeader", `${count}: they have not elected a leader yet`);
   }
-  const mute = voters.filter((member) => !member.takesPart && isEndpoint(member.place));
-  if (taking.length + mute.length >= needed) {
-    const names = mute.map(({ name }) => name).join(", ");
+  const unreachable = voters.filter((member) => !member.takesPart && isEndpoint(member.instance));
+  if (taking.length + unreachable.length >= needed) {
+    const names = unreachable.map(({ name }) => name).join(", ");
     const message = `${names}: ready for Kubernetes, and the operator cannot reach them`;
     return { status: "Unknown", reason: "StoreUnreachable", message };
   }
@@ -120,8 +120,8 @@ const STARTS: ReadonlySet<string> = new Set<AvailableReason>([
   "WaitingForNodes",
 ]);
 
-function describeMember({ place, name }: MemberFact): string {
-  return place === null ? `pod ${name} does not exist` : describePlace(place);
+function describeMember({ instance, name }: MemberFact): string {
+  return instance === null ? `pod ${name} does not exist` : describeInstance(instance);
 }
 
 function showPods({ cluster: { metadata } }: Facts): string {

@@ -15,15 +15,15 @@ export interface Finding<Reason extends string> {
 export function toCondition(
   type: Condition["type"],
   finding: Finding<string>,
-  told: { readonly live: KVClusterStatus; readonly generation: number; readonly now: number },
+  context: { readonly live: KVClusterStatus; readonly generation: number; readonly now: number },
 ): Condition {
-  const before = conditionOf(told.live, type);
+  const before = conditionOf(context.live, type);
   return {
     type,
     ...finding,
-    observedGeneration: told.generation,
+    observedGeneration: context.generation,
     lastTransitionTime:
-      before?.status === finding.status ? before.lastTransitionTime : formatTime(told.now),
+      before?.status === finding.status ? before.lastTransitionTime : formatTime(context.now),
   };
 }
 

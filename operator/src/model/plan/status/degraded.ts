@@ -2,9 +2,9 @@
 import type { ChildrenPlan } from "../children/children.ts";
 import { findAlarms, isNodeReady } from "../facts/clients.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
-import { describePlace, isFailing, isStuck, type Place } from "../facts/instances.ts";
+import { describeInstance, type Instance, isFailing, isStuck } from "../facts/instances.ts";
 import { findVolumeProblems } from "../facts/object-health.ts";
-import { lossOf, whyDoomed, whyUnreachable } from "../facts/replacement.ts";
+import { lossOf, whyDataIsAtRisk, whyUnreachable } from "../facts/replacement.ts";
 import { podNotReady } from "../facts/symptoms.ts";
 import { DEGRADED_AFTER_MS, stallsAfterMs } from "../limits.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
@@ -39,23 +39,23 @@ function withoutRepeats(messages: readonly string[]): readonly string[] {
 /** All problems, including those in their grace period, most severe first. */
 export function findProblems(facts: Facts, sources: DegradedSources): readonly Problem[] {
   const { available, outcome, children } = sources;
-  const faults = children.faults.map((message) => toChildProblem(facts, message));
-  if (facts.spec.replicas === 0) return faults;
+  const errors = children.errors.map((message) => toChildProblem(facts, message));
+  if (facts.spec.replicas === 0) return errors;
   if (facts.recovery !== null) {
-    return [{ reason: "Recovering", message: available.message }, ...faults];
+    return [{ reason: "Recovering", message: available.message }, ...errors];
   }
   const { reason, message } = available;
   const isLost = reason === "DataLost" || reason === "RecoveryRequired";
   const hasNoQuorum = isLost || reason === "QuorumLost";
-  const pods = facts.places.flatMap((place) => findPodProblem(facts, place) ?? []);
+  const pods = facts.instances.flatMap((instance) => findPodProblem(facts, instance) ?? []);
   return [
     ...(isLost ? [{ reason, message, stallsAfterMs: 0 }] : []),
     ...findForeign(facts),
     ...(reason === "QuorumLost" ? [{ reason, message }] : []),
-    ...faults,
-    ...findBraked(outcome),
+    ...errors,
+    ...findBlocked(outcome),
     ...findIncompatible(facts),
-    ...findDoomed(facts),
+    ...findDeletedClaims(facts),
     ...findSickMembers(facts),
     ...findRejected(facts),
     ...pods.filter((problem) => !hasNoQuorum || problem.reason === "PodFailing"),
@@ -65,15 +65,15 @@ export function findProblems(facts: Facts, sources: DegradedSources): readonly P
   ];
 }
 
-function toChildProblem({ startFaults, tls }: Facts, message: string): Problem {
-  const problem = { reason: "ChildrenFaulty", message } as const;
-  if (!startFaults.includes(message)) return problem;
+function toChildProblem({ startErrors, tls }: Facts, message: string): Problem {
+  const problem = { reason: "Misconfigured", message } as const;
+  if (!startErrors.includes(message)) return problem;
   const isIssuing = tls.mode === "CertManager";
   return { ...problem, stallsAfterMs: isIssuing ? stallsAfterMs.slow : stallsAfterMs.rejected };
 }
 
-function findForeign({ places, conflictingIds, clusterId }: Facts): readonly Problem[] {
-  const foreign = places.filter(({ standing }) => standing === "foreign");
+function findForeign({ instances, conflictingIds, clusterId }: Facts): readonly Problem[] {
+  const foreign = instances.filter(({ state }) => state === "foreign");
   if (foreign.length === 0) return [];
   const names = foreign.map(({ name }) => name).join(", ");
   const ours = clusterId === null ? "" : `; this one is ${clusterId}`;
@@ -84,20 +84,23 @@ function findForeign({ places, conflictingIds, clusterId }: Facts): readonly Pro
 
 /** A downgrade went too far. The data is whole, so nothing of it may be replaced. */
 function findIncompatible(facts: Facts): readonly Problem[] {
-  return facts.places
-    .filter(({ standing }) => standing === "incompatible")
-    .map((place) => ({
+  return facts.instances
+    .filter(({ state }) => state === "incompatible")
+    .map((instance) => ({
       reason: "MemberIncompatible",
-      message: describePlace(place),
-      ...stallOf(facts, place, stallsAfterMs.rejected),
+      message: describeInstance(instance),
+      ...stallOf(facts, instance, stallsAfterMs.rejected),
     }));
 }
 
 /** A mistaken `kubectl delete pvc`: nothing is lost yet, and deleting a pod would lose it. */
-function findDoomed(facts: Facts): readonly Problem[] {
-  return facts.places.flatMap((place): readonly Problem[] => {
-    const why = place.pod === null || memberAt(facts, place) === null ? null : whyDoomed(place);
-    return why === null ? [] : [{ reason: "ClaimDeleted", message: `${place.name}: ${why}` }];
+function findDeletedClaims(facts: Facts): readonly Problem[] {
+  return facts.instances.flatMap((instance): readonly Problem[] => {
+    const why =
+      instance.pod === null || memberAt(facts, instance) === null
+        ? null
+        : whyDataIsAtRisk(instance);
+    return why === null ? [] : [{ reason: "ClaimDeleted", message: `${instance.name}: ${why}` }];
   });
 }
 
@@ -106,8 +109,8 @@ function findSickMembers(facts: Facts): readonly Problem[] {
   if (facts.leaderView === null) return [];
   return facts.members.flatMap((member): readonly Problem[] => {
     const loss = member.isVoter ? lossOf(facts, member) : null;
-    if (loss === null || loss.data === "doomed") return [];
-    const isCorrupt = member.place?.standing === "corrupt";
+    if (loss === null || loss.data === "atRisk") return [];
+    const isCorrupt = member.instance?.state === "corrupt";
     const message = `${member.name} (node ${member.nodeId}): ${loss.why}`;
     return [{ reason: isCorrupt ? "MemberCorrupt" : "MemberLost", message }];
   });
@@ -128,9 +131,9 @@ function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
 }
 
 /** Events of blocked steps that are reasons here, too. */
-const BLOCKED = ["RestoreFailed", "ReplacementBraked", "RollFailing"] as const;
+const BLOCKED = ["RestoreFailed", "ReplacementBlocked", "RollFailing"] as const;
 
-function findBraked({ pending }: StepsOutcome): readonly Problem[] {
+function findBlocked({ pending }: StepsOutcome): readonly Problem[] {
   return pending.flatMap((result): readonly Problem[] => {
     if (result.type !== "blocked") return [];
     const reason = BLOCKED.find((one) => one === result.event);
@@ -138,34 +141,34 @@ function findBraked({ pending }: StepsOutcome): readonly Problem[] {
   });
 }
 
-function findPodProblem(facts: Facts, place: Place): Problem | null {
-  const { pod, ordinal, name, standing } = place;
+function findPodProblem(facts: Facts, instance: Instance): Problem | null {
+  const { pod, ordinal, name, state } = instance;
   if (pod === null || ordinal >= facts.replicas) return null;
-  const message = describePlace(place);
+  const message = describeInstance(instance);
   if (isFailing(pod) && pod.deletingUntil === null) {
-    return { reason: "PodFailing", message, ...stallOf(facts, place, stallsAfterMs.failing) };
+    return { reason: "PodFailing", message, ...stallOf(facts, instance, stallsAfterMs.failing) };
   }
-  const stall = stallOf(facts, place, stallsAfterMs.slow);
-  if (isStuck(pod, facts.now) && standing === "unreachable") {
+  const stall = stallOf(facts, instance, stallsAfterMs.slow);
+  if (isStuck(pod, facts.now) && state === "unreachable") {
     return { reason: "PodFailing", message, ...stall };
   }
-  if (!pod.isReady && isNodeReady(place)) {
+  if (!pod.isReady && isNodeReady(instance)) {
     const grace = { symptom: podNotReady(name), ms: DEGRADED_AFTER_MS };
     const hint = "check its other containers and its readiness gates";
     return { reason: "PodFailing", message: `${message}: ${hint}`, grace, ...stall };
   }
-  const member = memberAt(facts, place);
+  const member = memberAt(facts, instance);
   if (pod.isReady) {
     // Probes use the metrics port, so a pod can be ready while its client port is unusable.
-    if (standing === "joined" || pod.deletingUntil !== null) return null;
+    if (state === "joined" || pod.deletingUntil !== null) return null;
     const grace = { symptom: `EndpointFailing/${name}`, ms: DEGRADED_AFTER_MS };
-    const why = place.node?.type === "unreachable" ? ` (${place.node.why})` : "";
+    const why = instance.node?.type === "unreachable" ? ` (${instance.node.why})` : "";
     const text = `${message}${why}, although the Service sends clients to it`;
     return { reason: "MemberUnhealthy", message: text, grace, ...stall };
   }
   // A restart takes less time. One that the leader hears is catching up, however long that takes.
   const isLasting = facts.now - pod.readySince > DEGRADED_AFTER_MS;
-  const isSilent = standing === "unreachable" || standing === "starting";
+  const isSilent = state === "unreachable" || state === "starting";
   const isDown = isLasting && (member?.isVoter === true ? !member.isHealthy : isSilent);
   return isDown
     ? { reason: "MemberUnhealthy", message, ...(member?.isHeard === true ? {} : stall) }
@@ -173,7 +176,7 @@ function findPodProblem(facts: Facts, place: Place): Problem | null {
 }
 
 /** A pod that the operator will restart or replace doesn't stall the cluster. */
-function stallOf(facts: Facts, place: Place, ms: number): Pick<Problem, "stallsAfterMs"> {
-  const isCurrent = facts.updateRevision !== null && !isOutdated(facts, place);
-  return isCurrent && whyUnreachable(facts, place) === null ? { stallsAfterMs: ms } : {};
+function stallOf(facts: Facts, instance: Instance, ms: number): Pick<Problem, "stallsAfterMs"> {
+  const isCurrent = facts.updateRevision !== null && !isOutdated(facts, instance);
+  return isCurrent && whyUnreachable(facts, instance) === null ? { stallsAfterMs: ms } : {};
 }

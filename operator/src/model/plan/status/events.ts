@@ -13,30 +13,30 @@ import { conditionOf } from "./condition.ts";
 import { describeMutated } from "./progressing.ts";
 import type { EventReason } from "./reasons.ts";
 
-export function tellStory(
+export function statusEventsOf(
   facts: Facts,
   status: KVClusterStatus,
   outcome: StepsOutcome,
 ): readonly EventIntent[] {
   const before = facts.cluster.status ?? {};
   return [
-    ...tellSpec(facts),
-    ...tellRestored(facts, before),
+    ...specEvents(facts),
+    ...restoreEvents(facts, before),
     ...recoveryEvents(facts),
-    ...(facts.leaderView === null ? [] : tellMembers(facts, before, status)),
-    ...tellAvailable(before, status),
-    ...tellDegraded(before, status),
-    ...reportStalled(before, status),
-    ...tellProgress(before, status),
-    ...tellBlocked(before, outcome),
-    ...tellMutated(before, status),
-    ...tellKeys(before, status),
-    ...reportMove(before, status),
+    ...(facts.leaderView === null ? [] : membershipEvents(facts, before, status)),
+    ...availabilityEvents(before, status),
+    ...degradedEvents(before, status),
+    ...stalledEvents(before, status),
+    ...progressEvents(before, status),
+    ...blockedEvents(before, outcome),
+    ...mutationEvents(before, status),
+    ...keyEvents(before, status),
+    ...moveEvents(before, status),
   ];
 }
 
 /** Once for each change of the spec. */
-function tellSpec({ cluster }: Facts): readonly EventIntent[] {
+function specEvents({ cluster }: Facts): readonly EventIntent[] {
   const { replicas } = cluster.spec;
   if (cluster.status?.observedGeneration === cluster.metadata.generation) return [];
   if (replicas === 0 || replicas % 2 === 1) return [];
@@ -46,7 +46,7 @@ function tellSpec({ cluster }: Facts): readonly EventIntent[] {
 }
 
 /** When the store's id is recorded. */
-function tellRestored({ restorePod }: Facts, before: KVClusterStatus): readonly EventIntent[] {
+function restoreEvents({ restorePod }: Facts, before: KVClusterStatus): readonly EventIntent[] {
   const outcome = restorePod?.outcome;
   if (outcome?.type !== "restored" || before.clusterId !== undefined) return [];
   const { clusterId, keys, revision } = outcome;
@@ -55,7 +55,7 @@ function tellRestored({ restorePod }: Facts, before: KVClusterStatus): readonly 
   return [event("Restored", `the backup is now cluster ${clusterId}${content}`)];
 }
 
-function tellMembers(
+function membershipEvents(
   { members, leaderView }: Facts,
   before: KVClusterStatus,
   status: KVClusterStatus,
@@ -64,7 +64,7 @@ function tellMembers(
   const now = status.members ?? [];
   const events = now.flatMap((member) => {
     const lag = members.find(({ nodeId }) => nodeId === member.nodeId)?.lag ?? null;
-    return tellMember(member, { lag, voters: countVoters(now), known });
+    return memberEvents(member, { lag, voters: countVoters(now), known });
   });
   const gone = known
     .filter(({ nodeId }) => now.every((member) => member.nodeId !== nodeId))
@@ -80,14 +80,14 @@ function countVoters(members: readonly MemberStatus[]): number {
   return members.filter(({ role }) => role !== "learner").length;
 }
 
-interface MemberNews {
+interface MemberContext {
   /** Entries that it is behind; null when the leader did not tell. */
   readonly lag: number | null;
   readonly voters: number;
   readonly known: readonly MemberStatus[];
 }
 
-function tellMember(member: MemberStatus, news: MemberNews): readonly EventIntent[] {
+function memberEvents(member: MemberStatus, news: MemberContext): readonly EventIntent[] {
   const { name, nodeId, role } = member;
   const before = news.known.find((one) => one.nodeId === nodeId);
   const who = `${name} (node ${nodeId})`;
@@ -103,7 +103,10 @@ function tellMember(member: MemberStatus, news: MemberNews): readonly EventInten
   return [event("MemberAdmitted", `${who} is admitted as a learner`), promoted];
 }
 
-function tellAvailable(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+function availabilityEvents(
+  before: KVClusterStatus,
+  status: KVClusterStatus,
+): readonly EventIntent[] {
   const was = conditionOf(before, "Available");
   const is = conditionOf(status, "Available");
   if (is === null || was?.reason === is.reason) return [];
@@ -121,9 +124,9 @@ function tellAvailable(before: KVClusterStatus, status: KVClusterStatus): readon
 }
 
 /** What is told by no other Event. */
-const FAULTS: readonly EventReason[] = [
+const DEGRADED_EVENTS: readonly EventReason[] = [
   "ForeignData",
-  "ChildrenFaulty",
+  "Misconfigured",
   "ClaimDeleted",
   "MemberCorrupt",
   "MemberIncompatible",
@@ -135,14 +138,14 @@ const FAULTS: readonly EventReason[] = [
   "ObjectFailing",
 ];
 
-function tellDegraded(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+function degradedEvents(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
   const was = conditionOf(before, "Degraded")?.reason;
   const is = conditionOf(status, "Degraded");
-  const fault = FAULTS.find((reason) => reason === is?.reason);
-  return fault === undefined || fault === was ? [] : [event(fault, is?.message ?? "")];
+  const error = DEGRADED_EVENTS.find((reason) => reason === is?.reason);
+  return error === undefined || error === was ? [] : [event(error, is?.message ?? "")];
 }
 
-function reportStalled(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+function stalledEvents(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
   const stalled = conditionOf(status, "Stalled");
   const isNew = stalled?.status === "True" && conditionOf(before, "Stalled")?.status !== "True";
   return isNew ? [event("Stalled", stalled.message)] : [];
@@ -151,7 +154,7 @@ function reportStalled(before: KVClusterStatus, status: KVClusterStatus): readon
 const ROLLS: ReadonlySet<string> = new Set(["Rolling", "RollPaused", "RollFailing"]);
 const SCALES: ReadonlySet<string> = new Set(["ScalingUp", "ScalingDown", "ScaleDownBlocked"]);
 
-function tellProgress(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
+function progressEvents(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {
   const was = conditionOf(before, "Progressing")?.reason ?? "";
   const is = conditionOf(status, "Progressing");
   if (is === null || was === is.reason) return [];
@@ -165,17 +168,17 @@ function tellProgress(before: KVClusterStatus, status: KVClusterStatus): readonl
 }
 
 /** Once for each reason, until it is no longer blocked. */
-function tellBlocked(before: KVClusterStatus, { pending }: StepsOutcome): readonly EventIntent[] {
-  const told = new Set(before.blocked);
+function blockedEvents(before: KVClusterStatus, { pending }: StepsOutcome): readonly EventIntent[] {
+  const reported = new Set(before.blocked);
   return pending.flatMap((result) => {
-    if (result.type !== "blocked" || told.has(result.event)) return [];
-    told.add(result.event);
+    if (result.type !== "blocked" || reported.has(result.event)) return [];
+    reported.add(result.event);
     return [event(result.event, result.message)];
   });
 }
 
 /** When the active encryption key changes, and when others are deleted. */
-function tellKeys(
+function keyEvents(
   { encryption: before }: KVClusterStatus,
   { encryption: now }: KVClusterStatus,
 ): readonly EventIntent[] {
@@ -191,7 +194,7 @@ function tellKeys(
 }
 
 /** When a move to another storage class starts or ends. */
-function reportMove(
+function moveEvents(
   { storageMove: before }: KVClusterStatus,
   { storageMove: now }: KVClusterStatus,
 ): readonly EventIntent[] {
@@ -203,10 +206,10 @@ function reportMove(
 }
 
 /** When a mutating webhook changes something new. */
-function tellMutated(
-  { mutated: told = [] }: KVClusterStatus,
+function mutationEvents(
+  { mutated: reported = [] }: KVClusterStatus,
   { mutated = [] }: KVClusterStatus,
 ): readonly EventIntent[] {
-  if (mutated.every((one) => told.includes(one))) return [];
+  if (mutated.every((one) => reported.includes(one))) return [];
   return [event("ObjectsMutated", describeMutated(mutated))];
 }

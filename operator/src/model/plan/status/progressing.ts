@@ -1,7 +1,7 @@
 /** Is the operator on its way to the spec, and what is awaited? */
 
 import type { Facts } from "../facts/facts.ts";
-import { describePlace } from "../facts/instances.ts";
+import { describeInstance } from "../facts/instances.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { isBeyondRepair } from "./available.ts";
 import { conditionOf, type Finding } from "./condition.ts";
@@ -54,8 +54,8 @@ function findPending(
   return { status, reason: first.reason, message: results.map((r) => r.message).join("; ") };
 }
 
-function findHibernation({ places }: Facts): Progress {
-  const running = places.filter(({ pod }) => pod !== null);
+function findHibernation({ instances }: Facts): Progress {
+  const running = instances.filter(({ pod }) => pod !== null);
   const reason = "Hibernated";
   if (running.length === 0) return { status: "False", reason, message: "no node runs" };
   const names = running.map(({ name }) => name).join(", ");
@@ -65,7 +65,9 @@ function findHibernation({ places }: Facts): Progress {
 /** Everything is set going; the last nodes may still be starting. */
 function findAwaited(facts: Facts): Progress {
   const { members, cluster, spec, statefulSet, updateRevision } = facts;
-  const away = members.filter(({ isHealthy, place }) => !isHealthy || place?.pod?.isReady !== true);
+  const away = members.filter(
+    ({ isHealthy, instance }) => !isHealthy || instance?.pod?.isReady !== true,
+  );
   if (away.length === 0 && statefulSet !== null && updateRevision === null) {
     // Which pods are outdated is known afterwards.
     const message = "waits until Kubernetes has seen the changed StatefulSet";
@@ -75,8 +77,8 @@ function findAwaited(facts: Facts): Progress {
     const message = `${members.length} of ${spec.replicas} nodes are voters and ready`;
     return { status: "False", reason: "AsSpecified", message };
   }
-  const names = away.map(({ place, name }) =>
-    place === null ? `pod ${name} does not exist yet` : describePlace(place),
+  const names = away.map(({ instance, name }) =>
+    instance === null ? `pod ${name} does not exist yet` : describeInstance(instance),
   );
   const before = conditionOf(cluster.status, "Progressing")?.reason;
   const reason = CONTINUING.find((one) => one === before) ?? "WaitingForNodes";

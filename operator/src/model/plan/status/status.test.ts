@@ -12,7 +12,7 @@ const planner = createPlanner(planStatefulSetOnly);
 const faultyPlanner = createPlanner(() => ({
   actions: [],
   mutated: [],
-  faults: ["Secret demo-auth is gone"],
+  errors: ["Secret demo-auth is gone"],
 }));
 
 function conditionsOf(scene: Scene, plan = planner): readonly Condition[] {
@@ -31,7 +31,7 @@ function before(condition: Condition): KVClusterStatus {
   };
 }
 
-function all(what: "blank" | "unreachable"): NonNullable<Scene["nodes"]> {
+function all(what: "blank" | "unreachable" | "starting"): NonNullable<Scene["nodes"]> {
   return {
     0: what,
     1: what,
@@ -121,7 +121,7 @@ const degraded: Readonly<Record<string, Scene>> = {
   MemberCorrupt: { nodes: { 2: "corrupt" } },
   MemberIncompatible: { nodes: { 2: "incompatible" } },
   MemberLost: { nodes: { 2: "blank" } },
-  ReplacementBraked: { ...retained, nodes: { 2: "blank" } },
+  ReplacementBlocked: { ...retained, nodes: { 2: "blank" } },
   RollFailing: failingRoll,
   PodFailing: { nodes: { 2: "unreachable" }, podChanges: { 2: crashing } },
   MemberUnhealthy: { nodes: { 2: "starting" } },
@@ -156,7 +156,7 @@ test("each reason of Progressing has its cause", () => {
 
 test("each reason of Degraded has its cause", () => {
   // The first two need children, and the last is the reconciler's.
-  const elsewhere = ["ChildrenFaulty", "ObjectFailing", "ActionFailed"];
+  const elsewhere = ["Misconfigured", "ObjectFailing", "ActionFailed"];
   const known = [...Object.keys(degraded), ...elsewhere, RECOVERING];
   assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());
   for (const [reason, scene] of Object.entries(degraded)) {
@@ -165,7 +165,7 @@ test("each reason of Degraded has its cause", () => {
   const faulty = conditionsOf({}, faultyPlanner)[2];
   assert.deepEqual(
     [faulty?.reason, faulty?.message],
-    ["ChildrenFaulty", "Secret demo-auth is gone"],
+    ["Misconfigured", "Secret demo-auth is gone"],
   );
 });
 
@@ -336,11 +336,13 @@ test("what is wrong is told once as an Event, too", () => {
   for (const reason of ["ForeignData", "MemberCorrupt", "MemberIncompatible", "PodFailing"]) {
     const scene = degraded[reason] ?? {};
     const first = planner(observe(scene), defaults);
-    const isTold = first.story.some((one) => one.reason === reason && one.type === "Warning");
-    assert.ok(isTold, reason);
+    const isReported = first.statusEvents.some(
+      (one) => one.reason === reason && one.type === "Warning",
+    );
+    assert.ok(isReported, reason);
     const again = planner(observe({ ...scene, status: first.status }), defaults);
     assert.equal(
-      again.story.some((one) => one.reason === reason),
+      again.statusEvents.some((one) => one.reason === reason),
       false,
       reason,
     );

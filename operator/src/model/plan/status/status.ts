@@ -23,7 +23,7 @@ export interface StatusSources {
 }
 
 export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus {
-  const { cluster, clusterId, members, spec, statefulSet, places } = facts;
+  const { cluster, clusterId, members, spec, statefulSet, instances } = facts;
   const { outcome, children, image } = sources;
   const available = findAvailable(facts, children);
   const version = versionOf(facts);
@@ -33,7 +33,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   const replacing = replacingOf(facts);
   const blocked = blockedOf(outcome);
   const mutated = mutatedOf(children);
-  const readyReplicas = places.filter(({ pod }) => pod?.isReady === true).length;
+  const readyReplicas = instances.filter(({ pod }) => pod?.isReady === true).length;
   return {
     observedGeneration: cluster.metadata.generation,
     ...conditionsOf(facts, { available, outcome, children }),
@@ -122,10 +122,10 @@ function mutatedOf({ mutated }: ChildrenPlan): readonly string[] {
 }
 
 function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
-  const { name, nodeId, isVoter, isLeader, health, place } = member;
-  const told = place?.node?.type === "responded" ? place.node.version : null;
+  const { name, nodeId, isVoter, isLeader, health, instance } = member;
+  const reported = instance?.node?.type === "responded" ? instance.node.version : null;
   const before = cluster.status?.members?.find((one) => one.nodeId === nodeId)?.version;
-  const version = told ?? before ?? null;
+  const version = reported ?? before ?? null;
   return {
     name,
     nodeId,
@@ -147,8 +147,8 @@ function toMissing(
 }
 
 /** The version that all nodes have; in between, the one that they had before. */
-function versionOf({ cluster, places }: Facts): string | null {
-  const versions = places.flatMap(({ node, pod }) =>
+function versionOf({ cluster, instances }: Facts): string | null {
+  const versions = instances.flatMap(({ node, pod }) =>
     pod !== null && node?.type === "responded" && node.version !== null ? [node.version] : [],
   );
   const isOne = versions.length > 0 && new Set(versions).size === 1;

@@ -8,10 +8,10 @@ import { event, type Step } from "./step.ts";
 export const addresses: Step = ({ leaderView, members, cluster }) => {
   if (leaderView === null) return null;
   const { name: clusterName } = cluster.metadata;
-  for (const { name, nodeId, place, addresses: known } of members) {
+  for (const { name, nodeId, instance, addresses: known } of members) {
     // What its port speaks is known of a pod that is there.
-    if (ordinalOf(clusterName, name) === null || known === null || place?.pod == null) continue;
-    const { scheme = "http" } = place.pod;
+    if (ordinalOf(clusterName, name) === null || known === null || instance?.pod == null) continue;
+    const { scheme = "http" } = instance.pod;
     const { peerAddress, clientAddress } = memberAddresses(cluster.metadata, name, scheme);
     if (known.peer === peerAddress && known.client === clientAddress) continue;
     const [from, to] =

@@ -12,8 +12,8 @@ test("a cluster of blank nodes is made at ordinal 0", () => {
 
 test("one node that does not say that it is blank forbids the bootstrap, and is named", () => {
   for (const one of ["unreachable", "starting", "corrupt", "removed"] as const) {
-    const said = respond(bootstrap, { status: {}, nodes: { ...blank, 1: one } });
-    assert.match(String(said), /^wait Bootstrapping: waits: .*demo-1/, one);
+    const reported = respond(bootstrap, { status: {}, nodes: { ...blank, 1: one } });
+    assert.match(String(reported), /^wait Bootstrapping: waits: .*demo-1/, one);
   }
   const absent = respond(bootstrap, { status: {}, nodes: { ...blank, 2: "absent" } });
   assert.equal(absent, "wait Bootstrapping: waits: pod demo-2 does not exist yet");
@@ -27,8 +27,8 @@ test("a store that exists is never made again, whether recorded, found or rememb
 });
 
 test("a leftover claim of a higher ordinal delays the bootstrap until its node responds", () => {
-  const said = respond(bootstrap, { status: {}, nodes: blank, claims: 5 });
-  assert.match(String(said), /demo-3 does not exist yet; pod demo-4 does not exist yet/);
+  const reported = respond(bootstrap, { status: {}, nodes: blank, claims: 5 });
+  assert.match(String(reported), /demo-3 does not exist yet; pod demo-4 does not exist yet/);
 });
 
 test("nodes of two clusters forbid the bootstrap", () => {
@@ -37,8 +37,8 @@ test("nodes of two clusters forbid the bootstrap", () => {
 });
 
 test("a claim that is being deleted forbids the bootstrap", () => {
-  for (const going of [{ isDeleting: true }, { isDoomed: true }]) {
-    const said = respond(bootstrap, { status: {}, nodes: blank, claimChanges: { 1: going } });
-    assert.match(String(said), /the claim of demo-1 is being deleted/);
+  for (const deleted of [{ isDeleting: true }, { hasDeletedOwner: true }]) {
+    const reported = respond(bootstrap, { status: {}, nodes: blank, claimChanges: { 1: deleted } });
+    assert.match(String(reported), /the claim of demo-1 is being deleted/);
   }
 });

@@ -5,12 +5,12 @@
  */
 import { SAVED_STATUS_ANNOTATION } from "../../names.ts";
 import type { Facts } from "../facts/facts.ts";
-import { describePlace } from "../facts/instances.ts";
-import { isGoing } from "../facts/store-views.ts";
+import { describeInstance } from "../facts/instances.ts";
+import { isBeingDeleted } from "../facts/store-views.ts";
 import { event, type Step } from "./step.ts";
 
 export const bootstrap: Step = (facts) => {
-  const { cluster, clusterId, replicas, places, conflictingIds, restore } = facts;
+  const { cluster, clusterId, replicas, instances, conflictingIds, restore } = facts;
   if (clusterId !== null || conflictingIds.length > 0 || replicas === 0) return null;
   if (restore !== null) return null;
   const remembered = cluster.status?.members?.length ?? 0;
@@ -24,7 +24,7 @@ export const bootstrap: Step = (facts) => {
     return { type: "wait", reason: "Bootstrapping", message: `waits: ${awaited.join("; ")}` };
   }
   if (facts.inheritedId !== null) {
-    const claims = places.flatMap(({ claim }) => claim?.name ?? []).join(" ");
+    const claims = instances.flatMap(({ claim }) => claim?.name ?? []).join(" ");
     const message =
       `all nodes are blank, but their volume claims held cluster ${facts.inheritedId}. Put the ` +
       "volumes back or restore a backup. To start with an empty store: kubectl -n " +
@@ -37,7 +37,7 @@ export const bootstrap: Step = (facts) => {
       `${cluster.metadata.name} and its volume claims to restore it`;
     return { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" };
   }
-  const pod = places[0]?.name ?? "";
+  const pod = instances[0]?.name ?? "";
   const message = `all ${replicas} nodes are blank: makes the store at ${pod}`;
   return {
     type: "act",
@@ -48,13 +48,13 @@ export const bootstrap: Step = (facts) => {
   };
 };
 
-function whyAwaited({ places, cluster }: Facts, ordinal: number): readonly string[] {
-  const place = places.find((one) => one.ordinal === ordinal);
-  if (place === undefined) return [`pod ${cluster.metadata.name}-${ordinal} does not exist yet`];
-  const { standing, pod, claim, name } = place;
-  if (standing !== "blank" || pod?.deletingUntil !== null) return [describePlace(place)];
+function whyAwaited({ instances, cluster }: Facts, ordinal: number): readonly string[] {
+  const instance = instances.find((one) => one.ordinal === ordinal);
+  if (instance === undefined) return [`pod ${cluster.metadata.name}-${ordinal} does not exist yet`];
+  const { state, pod, claim, name } = instance;
+  if (state !== "blank" || pod?.deletingUntil !== null) return [describeInstance(instance)];
   if (claim === null) return [`the volume claim of ${name} lacks the label of this KVCluster`];
-  return isGoing(claim) ? [`the claim of ${name} is being deleted`] : [];
+  return isBeingDeleted(claim) ? [`the claim of ${name} is being deleted`] : [];
 }
 
 /** Reports the progress of a restore. `planRestore` creates its objects. */

@@ -7,9 +7,9 @@ import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { membersMax } from "../../desired/tls.ts";
 import { podName } from "../../names.ts";
 import { type Facts, isOutdated, isSafeWithout, isWanted, memberAt } from "../facts/facts.ts";
-import { describePlace, isStuck, type Place } from "../facts/instances.ts";
+import { describeInstance, type Instance, isStuck } from "../facts/instances.ts";
 import { describeLag, type MemberFact } from "../facts/members.ts";
-import { foreignClusterOf, replacingOf, whyDoomed } from "../facts/replacement.ts";
+import { foreignClusterOf, replacingOf, whyDataIsAtRisk } from "../facts/replacement.ts";
 import { hasFormerClass, isTemplateCurrent } from "../facts/storage-move.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 import { deleteClaim, deletePod } from "./pod-actions.ts";
@@ -34,7 +34,7 @@ function blocked(message: string): StepResult {
 export const moveVolumes: Step = (facts) => {
   const { cluster, storageMove, leaderView } = facts;
   if (cluster.spec.replicas === 0) return null;
-  const unused = facts.places.filter((place) => hasUnusedClaim(facts, place));
+  const unused = facts.instances.filter((instance) => hasUnusedClaim(facts, instance));
   if (facts.clusterId === null) return explainUnboundClaims(facts, unused);
   if (storageMove === null && unused.length === 0) return null;
   const left = storageMove?.remaining.join(", ") || "none";
@@ -50,20 +50,20 @@ export const moveVolumes: Step = (facts) => {
 };
 
 /** Whether a pod that should join has a claim of a former class, with no data worth keeping. */
-function hasUnusedClaim(facts: Facts, place: Place): boolean {
-  const { claim, pod, standing, ordinal, name } = place;
+function hasUnusedClaim(facts: Facts, instance: Instance): boolean {
+  const { claim, pod, state, ordinal, name } = instance;
   if (claim === null || claim.isDeleting || !hasFormerClass(facts.cluster, claim)) return false;
-  if (!isWanted(facts, ordinal) || memberAt(facts, place) !== null) return false;
-  if (claim.phase === "Pending" || standing === "blank") return true;
-  if (standing !== "unreachable" || pod === null) return false;
+  if (!isWanted(facts, ordinal) || memberAt(facts, instance) !== null) return false;
+  if (claim.phase === "Pending" || state === "blank") return true;
+  if (state !== "unreachable" || pod === null) return false;
   // A retained or prepared claim may hold another cluster's data, which the operator never deletes.
-  if (foreignClusterOf(facts, place) !== null) return false;
+  if (foreignClusterOf(facts, instance) !== null) return false;
   const isOurs = claim.requestedClass !== undefined || replacingOf(facts).includes(name);
   return isOurs && isStuck(pod, facts.now);
 }
 
 /** Without a leader to confirm that a claim is unused, the operator doesn't delete it. */
-function explainUnboundClaims({ cluster }: Facts, unused: readonly Place[]): StepResult | null {
+function explainUnboundClaims({ cluster }: Facts, unused: readonly Instance[]): StepResult | null {
   const unbound = unused.filter(({ claim }) => claim?.phase === "Pending");
   if (unbound.length === 0) return null;
   const objects = unbound.flatMap(({ claim, pod }) => [
@@ -76,13 +76,13 @@ function explainUnboundClaims({ cluster }: Facts, unused: readonly Place[]): Ste
   );
 }
 
-function discard(facts: Facts, place: Place, task: string): StepResult {
-  const why = `${place.name} isn't a member, and its volume claim has another storage class`;
+function discard(facts: Facts, instance: Instance, task: string): StepResult {
+  const why = `${instance.name} isn't a member, and its volume claim has another storage class`;
   return {
     type: "act",
     reason: REASON,
     message: `${task}; ${why}: recreating it`,
-    actions: [...deleteClaim(place, why), ...deletePod(facts, place, why)],
+    actions: [...deleteClaim(instance, why), ...deletePod(facts, instance, why)],
     events: [event("DiscardingNode", why)],
   };
 }
@@ -95,7 +95,7 @@ function moveNext(facts: Facts, task: string): StepResult {
   }
   if (storageMove?.extraMember === undefined) return wait(`${task}; adding an extra member`);
   const { remaining } = storageMove;
-  const rank = (member: MemberFact): number => turnOf(facts, member);
+  const rank = (member: MemberFact): number => moveOrderOf(facts, member);
   const [next] = facts.members
     .filter(({ name, ordinal }) => remaining.includes(name) && isWanted(facts, ordinal ?? Infinity))
     .sort((a, b) => rank(a) - rank(b) || (b.ordinal ?? 0) - (a.ordinal ?? 0));
@@ -115,8 +115,8 @@ function moveNext(facts: Facts, task: string): StepResult {
   if (next === undefined || awaited !== undefined) {
     return wait(`${task}; waiting: ${awaited ?? "the last member is joining"}`);
   }
-  if (facts.startFaults.length > 0) {
-    return blocked(`${task}; a new pod wouldn't start: ${facts.startFaults.join("; ")}`);
+  if (facts.startErrors.length > 0) {
+    return blocked(`${task}; a new pod wouldn't start: ${facts.startErrors.join("; ")}`);
   }
   if (isAwaitingUpdate(facts, next)) return wait(`${task}; waiting for pod updates`);
   if (!isSafeWithout(facts, next)) return wait(`${task}; waiting for a healthy majority`);
@@ -129,7 +129,8 @@ function moveNext(facts: Facts, task: string): StepResult {
  */
 function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
   if (facts.updateRevision === null) return true;
-  const isOld = ({ place }: MemberFact): boolean => place !== null && isOutdated(facts, place);
+  const isOld = ({ instance }: MemberFact): boolean =>
+    instance !== null && isOutdated(facts, instance);
   const others = facts.members.filter((member) => member !== next);
   return next.isHealthy ? facts.members.some(isOld) : others.every(isOld);
 }
@@ -138,45 +139,47 @@ function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
  * Lower goes first. After another change of the class, the extra member has to prove the new one
  * before others move. A member that is down goes early, because a new volume may be its cure.
  */
-function turnOf({ members, storageMove }: Facts, member: MemberFact): number {
+function moveOrderOf({ members, storageMove }: Facts, member: MemberFact): number {
   const hasMoved = ({ name, isVoter, isHealthy }: MemberFact): boolean =>
     isVoter && isHealthy && storageMove?.remaining.includes(name) === false;
   if (!member.isVoter) return 0;
   if (!member.isHealthy && members.some(hasMoved)) return 1;
   if (member.name === storageMove?.extraMember) return 2;
   // It is being drained.
-  if (member.place?.pod?.isReady !== true) return 3;
+  if (member.instance?.pod?.isReady !== true) return 3;
   return member.isLeader ? 5 : 4;
 }
 
 /** Why a pod that should join hasn't started for a long time. Null if it has, or still may. */
 function whyNotProvisioned(facts: Facts, name: string): string | null {
-  const { now, members, places, rejectedPods } = facts;
+  const { now, members, instances, rejectedPods } = facts;
   if (members.some((member) => member.name === name)) return null;
   const rejected = rejectedPods.find((pod) => pod.name === name);
   if (rejected?.why != null && now - rejected.since > STUCK_AFTER_MS) {
     return `pod ${name} is rejected by the API server: ${rejected.why}`;
   }
-  const place = places.find((one) => one.name === name);
-  if (place?.pod == null || place.standing !== "unreachable") return null;
-  const { pod, claim } = place;
+  const instance = instances.find((one) => one.name === name);
+  if (instance?.pod == null || instance.state !== "unreachable") return null;
+  const { pod, claim } = instance;
   if (!isStuck(pod, now) || now - pod.readySince <= STUCK_AFTER_MS) return null;
-  const foreign = foreignClusterOf(facts, place);
+  const foreign = foreignClusterOf(facts, instance);
   if (foreign !== null) {
     const owner = `volume claim ${claim?.name} belongs to cluster ${foreign}`;
-    return `${owner} (delete it if you don't need its data), and ${describePlace(place)}`;
+    return `${owner} (delete it if you don't need its data), and ${describeInstance(instance)}`;
   }
   const unbound =
     claim?.phase === "Pending" ? `volume claim ${claim.name} has no volume, and ` : "";
-  return `${unbound}${describePlace(place)}`;
+  return `${unbound}${describeInstance(instance)}`;
 }
 
 /** Why the cluster can't rely on this member yet. Null if it can. */
-function whyAwaited({ members, places }: Facts, name: string): string | null {
+function whyAwaited({ members, instances }: Facts, name: string): string | null {
   const member = members.find((one) => one.name === name);
-  const place = places.find((one) => one.name === name);
-  if (place === undefined) return `pod ${name} does not exist yet`;
+  const instance = instances.find((one) => one.name === name);
+  if (instance === undefined) return `pod ${name} does not exist yet`;
   if (member?.isVoter !== true) return `${name} isn't a voter yet`;
-  if (!member.isHealthy || place.pod?.isReady !== true) return describePlace(place);
-  return member.isCaughtUp ? whyDoomed(place) : `${name} is ${describeLag(member.lag ?? 0)}`;
+  if (!member.isHealthy || instance.pod?.isReady !== true) return describeInstance(instance);
+  return member.isCaughtUp
+    ? whyDataIsAtRisk(instance)
+    : `${name} is ${describeLag(member.lag ?? 0)}`;
 }

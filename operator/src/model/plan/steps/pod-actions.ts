@@ -2,11 +2,11 @@
 import { evictionsMax } from "../../desired/pod-disruption-budget.ts";
 import type { Action } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
-import type { Place } from "../facts/instances.ts";
+import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 
 /** A pod that is being deleted already is deleted once more only when its grace has run out. */
-export function deletePod({ now }: Facts, { pod }: Place, why: string): readonly Action[] {
+export function deletePod({ now }: Facts, { pod }: Instance, why: string): readonly Action[] {
   if (pod === null) return [];
   const isOverdue = pod.deletingUntil !== null && now > pod.deletingUntil;
   if (pod.deletingUntil !== null && !isOverdue) return [];
@@ -20,24 +20,24 @@ export function deletePod({ now }: Facts, { pod }: Place, why: string): readonly
  */
 export function restartPod(
   facts: Facts,
-  { place, isHealthy }: MemberFact,
+  { instance, isHealthy }: MemberFact,
   why: string,
 ): readonly Action[] {
-  if (place?.pod == null) return [];
-  const isServing = place.pod.isReady && (isHealthy || facts.leaderView === null);
-  if (!isServing || !isEvictionAllowed(facts)) return deletePod(facts, place, why);
-  return [{ type: "evictPod", pod: place.pod.name, uid: place.pod.uid, why }];
+  if (instance?.pod == null) return [];
+  const isServing = instance.pod.isReady && (isHealthy || facts.leaderView === null);
+  if (!isServing || !isEvictionAllowed(facts)) return deletePod(facts, instance, why);
+  return [{ type: "evictPod", pod: instance.pod.name, uid: instance.pod.uid, why }];
 }
 
 /** As the disruption controller counts: pods that are wanted and not ready use the budget up. */
-function isEvictionAllowed({ quorum, spec, statefulSet, places }: Facts): boolean {
+function isEvictionAllowed({ quorum, spec, statefulSet, instances }: Facts): boolean {
   const allowed = evictionsMax(quorum.voters, spec.replicas);
   if (typeof allowed === "string") return true;
-  const ready = places.filter(({ pod }) => pod?.isReady === true && pod.deletingUntil === null);
+  const ready = instances.filter(({ pod }) => pod?.isReady === true && pod.deletingUntil === null);
   return (statefulSet?.replicas ?? spec.replicas) - ready.length < allowed;
 }
 
-export function deleteClaim({ claim, name }: Place, why: string): readonly Action[] {
+export function deleteClaim({ claim, name }: Instance, why: string): readonly Action[] {
   if (claim === null || claim.isDeleting) return [];
   return [{ type: "deleteClaim", claim: claim.name, uid: claim.uid, member: name, why }];
 }

@@ -40,7 +40,7 @@ test("a pod that hangs in Terminating is forced away, with the claim that holds 
 
 test("a blank node is not discarded, nor one whose claim waits for its first node", () => {
   assert.equal(respond(removedNodes, { voters: [0, 1], nodes: { 2: "blank" } }), null);
-  const podChanges = { 2: { isReady: false, isMachineSilent: true } } as const;
+  const podChanges = { 2: { isReady: false, isKubeletSilent: true } } as const;
   const scene = { voters: [0, 1], nodes: { 2: "unreachable" }, podChanges } as const;
   assert.equal(
     respond(removedNodes, { ...scene, claimChanges: { 2: { phase: "Pending" } } }),
@@ -84,7 +84,7 @@ test("a claim whose deletion was begun takes its pod along, so that no member st
 });
 
 test("a claim of an earlier cluster is kept if its node is corrupt or unreachable", () => {
-  const podChanges = { 2: { isReady: false, isMachineSilent: true } };
+  const podChanges = { 2: { isReady: false, isKubeletSilent: true } };
   const claimChanges = { 2: { savedStatus: { clusterId: "earlier" } } };
   for (const state of ["corrupt", "unreachable"] as const) {
     const scene = { voters: [0, 1], nodes: { 2: state }, podChanges, claimChanges };

@@ -6,10 +6,10 @@ import { respond } from "../../../../testing/model/steps.ts";
 import type { KVClusterStatus } from "../../api/types.ts";
 import type { ObservedPod } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
-import { ghostLearners, removedNodes, replaceMember } from "./replace-member.ts";
+import { orphanedLearners, removedNodes, replaceMember } from "./replace-member.ts";
 
 const away = { 2: "unreachable" } as const;
-const silent = { isReady: false, isMachineSilent: true } as const;
+const silent = { isReady: false, isKubeletSilent: true } as const;
 const gone = { 2: { isReady: false, deletingUntil: NOW - 1, readySince: LONG_AGO } };
 
 /** The status of a store whose members have been seen missing for so long. */
@@ -32,15 +32,17 @@ test("a learner that no node is goes at once, whatever the brakes say", () => {
   const repair = { ...makeSpec().repair, enabled: false };
   const podChanges = { 2: { readySince: NOW } };
   const scene = { spec: { repair }, voters: [0, 1], learners: [2], podChanges };
-  assert.deepEqual(respond(ghostLearners, { ...scene, nodes: { 2: "blank" } }), [
+  assert.deepEqual(respond(orphanedLearners, { ...scene, nodes: { 2: "blank" } }), [
     "removeMember demo-2 12",
   ]);
-  assert.deepEqual(respond(ghostLearners, { ...scene, ids: { 2: 7 } }), ["removeMember demo-2 12"]);
-  assert.equal(respond(ghostLearners, scene), null);
+  assert.deepEqual(respond(orphanedLearners, { ...scene, ids: { 2: 7 } }), [
+    "removeMember demo-2 12",
+  ]);
+  assert.equal(respond(orphanedLearners, scene), null);
 });
 
 test("a voter is never taken for a learner that nobody is", () => {
-  assert.equal(respond(ghostLearners, { nodes: { 2: "blank" } }), null);
+  assert.equal(respond(orphanedLearners, { nodes: { 2: "blank" } }), null);
 });
 
 test("a voter whose volume or machine is lost, corrupt or unreachable is replaced", () => {
@@ -90,7 +92,7 @@ test("a node whose data is too new for its program keeps its data, however long 
       respond(removedNodes, { ...scene, voters: [0, 1, 2].filter((i) => i !== ordinal) }),
       null,
     );
-    assert.equal(respond(ghostLearners, scene), null);
+    assert.equal(respond(orphanedLearners, scene), null);
   }
 });
 
@@ -114,14 +116,14 @@ test("neither a clock that jumps nor an operator that was away makes an absence 
   const repair = { ...makeSpec().repair, replaceAfterSeconds: 600 };
   const scene = { spec: { repair }, nodes: { 2: "blank" } } as const;
   for (const seenAt of [NOW - 3_600_000, NOW + 3_600_000]) {
-    const said = respond(replaceMember, { ...scene, status: missingFor(500, seenAt) });
-    assert.match(String(said), /^wait Replacing: /);
+    const reported = respond(replaceMember, { ...scene, status: missingFor(500, seenAt) });
+    assert.match(String(reported), /^wait Replacing: /);
   }
 });
 
 test("it waits for a healthy majority of the others, with the numbers", () => {
-  const said = respond(replaceMember, { status, nodes: { 1: "starting", 2: "blank" } });
-  assert.match(String(said), /^blocked .*without it 1 of 2 voters are healthy, 2 are needed/);
+  const reported = respond(replaceMember, { status, nodes: { 1: "starting", 2: "blank" } });
+  assert.match(String(reported), /^blocked .*without it 1 of 2 voters are healthy, 2 are needed/);
 });
 
 test("the last voter is never removed", () => {
@@ -161,8 +163,8 @@ test("a copy that may still exist is given up only while the others are a majori
   const known = { ...status, replacing: ["demo-3", "demo-4"] };
   const scene = { spec: { replicas: 5 }, status: known, voters: [0, 1, 2] } as const;
   const podChanges = { 2: silent };
-  const said = respond(replaceMember, { ...scene, podChanges, nodes: { ...away, 3: "blank" } });
-  assert.match(String(said), /^wait .*; first demo-3 has to become a voter again$/);
+  const reported = respond(replaceMember, { ...scene, podChanges, nodes: { ...away, 3: "blank" } });
+  assert.match(String(reported), /^wait .*; first demo-3 has to become a voter again$/);
   assert.match(String(respond(replaceMember, { ...scene, nodes: { 2: "blank" } })), /removeMember/);
   const nodes = { 1: "starting", 2: "unreachable" } as const;
   const four = { spec: { replicas: 4 }, status: missingFor(60, NOW, 4), nodes, podChanges };
@@ -174,11 +176,11 @@ test("a copy that may still exist is given up only while the others are a majori
 
 test("so many a day and no more, and it says when it goes on", () => {
   const times = [NOW - 86_300_000, NOW - 7_200_000, NOW - 3_600_000].map(formatTime);
-  const braked = { ...status, replacements: times };
+  const held = { ...status, replacements: times };
   const scene = { nodes: { 2: "blank" } } as const;
-  const said = String(respond(replaceMember, { ...scene, status: braked }));
-  assert.match(said, /^blocked Replacing: .*3 were replaced within 24 h/);
-  assert.ok(said.endsWith(`waits until ${formatTime(NOW + 100_000)}`), said);
+  const reported = String(respond(replaceMember, { ...scene, status: held }));
+  assert.match(reported, /^blocked Replacing: .*3 were replaced within 24 h/);
+  assert.ok(reported.endsWith(`waits until ${formatTime(NOW + 100_000)}`), reported);
   const old = { ...status, replacements: [formatTime(NOW - 86_400_000), ...times.slice(1)] };
   assert.equal(respond(replaceMember, { ...scene, status: old })?.length, 1);
 });
@@ -188,14 +190,14 @@ test("a voter that the status has and the leader has not counts as replaced", ()
   const replacements = [NOW - 10_000, NOW - 20_000].map(formatTime);
   const members = [member, ...(status.members ?? [])];
   const scene = { nodes: { 2: "blank" }, status: { ...status, replacements, members } } as const;
-  const said = respond(replaceMember, scene);
-  assert.match(String(said), /3 were replaced within 24 h/);
+  const reported = respond(replaceMember, scene);
+  assert.match(String(reported), /3 were replaced within 24 h/);
 });
 
 test("switched off, it says so and does nothing", () => {
   const repair = { ...makeSpec().repair, enabled: false };
-  const said = respond(replaceMember, { spec: { repair }, nodes: { 2: "blank" } });
-  assert.match(String(said), /^blocked .*spec.repair.enabled is false/);
+  const reported = respond(replaceMember, { spec: { repair }, nodes: { 2: "blank" } });
+  assert.match(String(reported), /^blocked .*spec.repair.enabled is false/);
 });
 
 test("a pod that restarts is no candidate for a replacement", () => {

@@ -12,7 +12,7 @@ import {
   isWanted,
   memberAt,
 } from "../facts/facts.ts";
-import type { Place } from "../facts/instances.ts";
+import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import {
   foreignClusterOf,
@@ -30,12 +30,12 @@ import { deleteClaim, deletePod } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
 
-export const ghostLearners: Step = (facts) => {
+export const orphanedLearners: Step = (facts) => {
   if (facts.leaderView === null) return null;
-  const ghost = facts.members.find(({ isVoter, isGhost }) => !isVoter && isGhost);
-  if (ghost === undefined || !isSafeWithout(facts, ghost)) return null;
-  const why = `no node is learner ${ghost.name} (node ${ghost.nodeId})`;
-  return removal(ghost, why);
+  const orphan = facts.members.find(({ isVoter, isOrphaned }) => !isVoter && isOrphaned);
+  if (orphan === undefined || !isSafeWithout(facts, orphan)) return null;
+  const why = `no node is learner ${orphan.name} (node ${orphan.nodeId})`;
+  return removal(orphan, why);
 };
 
 export const replaceMember: Step = (facts) => {
@@ -47,10 +47,10 @@ export const replaceMember: Step = (facts) => {
   });
   const next = lost.sort(byCost)[0];
   if (next === undefined) return null;
-  const braked = brake(facts, next);
-  if (braked !== null) return braked;
+  const held = whyNotYet(facts, next);
+  if (held !== null) return held;
   const { member, loss, why: task } = next;
-  return loss.data === "doomed"
+  return loss.data === "atRisk"
     ? retireMember(facts, member, { reason: "Replacing", task, isReplacement: member.isVoter })
     : removal(member, task);
 };
@@ -70,12 +70,12 @@ function byCost(a: LostMember, b: LostMember): number {
   );
 }
 
-function brake(facts: Facts, { member, loss, why }: LostMember): StepResult | null {
+function whyNotYet(facts: Facts, { member, loss, why }: LostMember): StepResult | null {
   const blocked = (because: string): StepResult => ({
     type: "blocked",
     reason: "Replacing",
     message: `${why}; it is not replaced: ${because}`,
-    event: "ReplacementBraked",
+    event: "ReplacementBlocked",
   });
   const waiting = (what: string): StepResult => ({
     type: "wait",
@@ -84,7 +84,7 @@ function brake(facts: Facts, { member, loss, why }: LostMember): StepResult | nu
   });
   if (!facts.spec.repair.enabled) return blocked("spec.repair.enabled is false");
   const due = replaceableAt(facts, member);
-  if (loss.data !== "doomed" && facts.now < due) {
+  if (loss.data !== "atRisk" && facts.now < due) {
     return waiting(`it is replaced if that lasts until ${formatTime(due)}`);
   }
   const rest = countQuorum(facts.members.filter(({ nodeId }) => nodeId !== member.nodeId));
@@ -106,10 +106,13 @@ function brake(facts: Facts, { member, loss, why }: LostMember): StepResult | nu
   if (busy !== undefined) {
     return waiting(`first ${busy.name} has to become a voter`);
   }
-  return brakeOfTheDay(facts, blocked);
+  return checkDailyLimit(facts, blocked);
 }
 
-function brakeOfTheDay(facts: Facts, blocked: (because: string) => StepResult): StepResult | null {
+function checkDailyLimit(
+  facts: Facts,
+  blocked: (because: string) => StepResult,
+): StepResult | null {
   const { replacementsPerDayMax } = facts.spec.repair;
   const made = replacementsOf(facts);
   if (made.length < replacementsPerDayMax) return null;
@@ -131,45 +134,45 @@ function removal(member: MemberFact, why: string): StepResult {
 }
 
 /**
- * Wipes a node that isn't a member but has a wanted ordinal: it was removed for a replacement, or by
- * a scale-down that was reverted. Its claim is deleted, then its pod, and it restarts blank.
+ * Wipes a node that isn't a member but has a wanted ordinal: it was removed for a replacement, or
+ * by a scale-down that was reverted. Its claim is deleted, then its pod, and it restarts blank.
  */
 export const removedNodes: Step = (facts) => {
   if (facts.leaderView === null) return null;
-  for (const place of facts.places) {
-    if (!isWanted(facts, place.ordinal) || memberAt(facts, place) !== null) continue;
-    const why = whyDiscarded(facts, place);
+  for (const instance of facts.instances) {
+    if (!isWanted(facts, instance.ordinal) || memberAt(facts, instance) !== null) continue;
+    const why = whyDiscarded(facts, instance);
     if (why === null) continue;
-    const actions = [...deleteClaim(place, why), ...deletePod(facts, place, why)];
+    const actions = [...deleteClaim(instance, why), ...deletePod(facts, instance, why)];
     if (actions.length === 0) continue;
     return {
       type: "act",
       reason: "Replacing",
-      message: `${place.name} comes back with an empty volume: ${why}`,
+      message: `${instance.name} comes back with an empty volume: ${why}`,
       actions,
-      events: [event("DiscardingNode", `${place.name}, no member of the store: ${why}`)],
+      events: [event("DiscardingNode", `${instance.name}, no member of the store: ${why}`)],
     };
   }
   return null;
 };
 
-function whyDiscarded(facts: Facts, place: Place): string | null {
-  const { standing, nodeId, claim } = place;
-  if (standing === "removed") {
+function whyDiscarded(facts: Facts, instance: Instance): string | null {
+  const { state, nodeId, claim } = instance;
+  if (state === "removed") {
     return nodeId === null ? "it was removed" : `node ${nodeId} was removed`;
   }
   // The operator never deletes another cluster's data.
-  if (foreignClusterOf(facts, place) !== null && claim?.isDeleting !== true) return null;
-  if (standing === "corrupt") return "its data are corrupt";
+  if (foreignClusterOf(facts, instance) !== null && claim?.isDeleting !== true) return null;
+  if (state === "corrupt") return "its data are corrupt";
   // Begun by a pass that was stopped, or by a person: no member may ever stand on it.
   if (claim?.isDeleting === true) return "its claim is being deleted";
-  if (hasOversizedClaim(facts, place)) return "its unbound claim is larger than the spec";
+  if (hasOversizedClaim(facts, instance)) return "its unbound claim is larger than the spec";
   // A claim that is not bound yet is in nobody's way.
   if (claim === null || claim.phase === "Pending") return null;
-  const why = whyUnreachable(facts, place);
-  return why === null || !isLasting(facts, place) ? null : why;
+  const why = whyUnreachable(facts, instance);
+  return why === null || !isLasting(facts, instance) ? null : why;
 }
 
-function isLasting({ now, spec }: Facts, { pod }: Place): boolean {
+function isLasting({ now, spec }: Facts, { pod }: Instance): boolean {
   return pod !== null && now - pod.readySince >= spec.repair.replaceAfterSeconds * 1000;
 }

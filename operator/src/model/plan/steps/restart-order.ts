@@ -4,7 +4,7 @@
  */
 import { isEndpoint, isNodeReady } from "../facts/clients.ts";
 import type { Facts } from "../facts/facts.ts";
-import { isFailing, type Place } from "../facts/instances.ts";
+import { type Instance, isFailing } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 import {
   CAUGHT_UP_LAG_MAX,
@@ -14,54 +14,55 @@ import {
 } from "../limits.ts";
 
 /** The member counts toward a quorum and serves, even if its pod isn't ready. */
-function isSound({ isCaughtUp, place }: MemberFact): boolean {
-  return isCaughtUp && isNodeReady(place);
+function isSound({ isCaughtUp, instance }: MemberFact): boolean {
+  return isCaughtUp && isNodeReady(instance);
 }
 
 /** Sound, or the operator can't reach it while the leader reports that it is caught up. */
 function isReliable(member: MemberFact): boolean {
-  const { place, isHeard, lag } = member;
-  if (place?.standing !== "unreachable") return isSound(member);
-  const isStaying = place.pod?.deletingUntil === null;
+  const { instance, isHeard, lag } = member;
+  if (instance?.state !== "unreachable") return isSound(member);
+  const isStaying = instance.pod?.deletingUntil === null;
   return isStaying && isHeard && lag !== null && lag <= CAUGHT_UP_LAG_MAX;
 }
 
 function isSteady(member: MemberFact): boolean {
-  return isSound(member) && isEndpoint(member.place);
+  return isSound(member) && isEndpoint(member.instance);
 }
 
-function isUnreadyFor({ now }: Facts, place: Place | null, ms: number): boolean {
-  return place?.pod != null && !place.pod.isReady && now - place.pod.readySince > ms;
+function isUnreadyFor({ now }: Facts, instance: Instance | null, ms: number): boolean {
+  return instance?.pod != null && !instance.pod.isReady && now - instance.pod.readySince > ms;
 }
 
 /** Its pod gets no clients, and that isn't just the aftermath of an election. */
-export function isOutOfService(facts: Facts, { place }: MemberFact): boolean {
+export function isOutOfService(facts: Facts, { instance }: MemberFact): boolean {
   return (
-    (place?.pod != null && isFailing(place.pod)) || isUnreadyFor(facts, place, DEGRADED_AFTER_MS)
+    (instance?.pod != null && isFailing(instance.pod)) ||
+    isUnreadyFor(facts, instance, DEGRADED_AFTER_MS)
   );
 }
 
 /** By its own report, or else by its readiness probe. */
-function serves(place: Place | null): boolean {
-  return place?.node?.type === "responded" ? isNodeReady(place) : isEndpoint(place);
+function serves(instance: Instance | null): boolean {
+  return instance?.node?.type === "responded" ? isNodeReady(instance) : isEndpoint(instance);
 }
 
 /** Such a member isn't part of any working quorum. */
-function knowsNoLeader({ place }: MemberFact): boolean {
-  return place?.node?.type === "responded" && place.node.status?.leader === null;
+function knowsNoLeader({ instance }: MemberFact): boolean {
+  return instance?.node?.type === "responded" && instance.node.status?.leader === null;
 }
 
 /** The less a member contributes, the lower its rank. */
 function rankOf(facts: Facts, member: MemberFact): number {
   if (facts.leaderView === null) {
-    if (knowsNoLeader(member) && facts.places.some(serves)) return 0;
-    return 1 + Number(isEndpoint(member.place)) + Number(member.takesPart);
+    if (knowsNoLeader(member) && facts.instances.some(serves)) return 0;
+    return 1 + Number(isEndpoint(member.instance)) + Number(member.takesPart);
   }
   if (member.isLeader) return isOutOfService(facts, member) ? 4 : 6;
   if (!member.isHeard) return 0;
   if (member.isHealthy && !member.isCaughtUp) return 1;
   if (!isSound(member)) return 2;
-  return isEndpoint(member.place) ? 5 : 3;
+  return isEndpoint(member.instance) ? 5 : 3;
 }
 
 /** Impaired members first, then followers by descending ordinal, and a working leader last. */
@@ -87,7 +88,7 @@ export function findAwaited(
   const reliable = others.filter((member) => member.isVoter && isReliable(member)).length;
   const keepsQuorum = !next.isVoter || reliable >= facts.quorum.needed;
   // While no client is served, the spare voter of a large cluster is worth less than a cure.
-  const isOutage = isUseless && !facts.places.some(isEndpoint);
+  const isOutage = isUseless && !facts.instances.some(isEndpoint);
   const isExcused = (member: MemberFact): boolean => {
     if (isSound(member)) return isUseless || outdated.includes(member);
     if (!keepsQuorum) return false;
@@ -97,13 +98,13 @@ export function findAwaited(
 }
 
 /** A learner has no vote, and the old revision of the leader may be what holds it back. */
-function isSlowLearner(facts: Facts, { isVoter, takesPart, place }: MemberFact): boolean {
-  return !isVoter && takesPart && isUnreadyFor(facts, place, ROLL_READY_WITHIN_MS);
+function isSlowLearner(facts: Facts, { isVoter, takesPart, instance }: MemberFact): boolean {
+  return !isVoter && takesPart && isUnreadyFor(facts, instance, ROLL_READY_WITHIN_MS);
 }
 
 /** It has been down for longer than a restart takes. */
-function isLongGone(facts: Facts, { place }: MemberFact): boolean {
-  return isUnreadyFor(facts, place, STUCK_AFTER_MS);
+function isLongGone(facts: Facts, { instance }: MemberFact): boolean {
+  return isUnreadyFor(facts, instance, STUCK_AFTER_MS);
 }
 
 /**
@@ -117,21 +118,22 @@ export function findAwaitedWithoutLeader(
   outdated: readonly MemberFact[],
 ): MemberFact | null {
   // The list of members is old, so a learner may have become a voter, unless it never joined.
-  const mayVote = ({ isVoter, isGhost }: MemberFact): boolean => isVoter || !isGhost;
+  const mayVote = ({ isVoter, isOrphaned }: MemberFact): boolean => isVoter || !isOrphaned;
   const others = facts.members.filter((member) => member !== next && mayVote(member));
   const voters = others.filter(({ isVoter }) => isVoter);
-  if (!facts.places.some(serves)) {
+  if (!facts.instances.some(serves)) {
     const isBack = (member: MemberFact): boolean =>
-      member.place?.pod?.deletingUntil === null && (member.takesPart || isLongGone(facts, member));
+      member.instance?.pod?.deletingUntil === null &&
+      (member.takesPart || isLongGone(facts, member));
     return voters.find((member) => !isBack(member)) ?? null;
   }
   // The new revision may be what hides a pod from the operator.
   const hidden = others.find(
-    (member) => !outdated.includes(member) && member.place?.standing === "unreachable",
+    (member) => !outdated.includes(member) && member.instance?.state === "unreachable",
   );
   if (hidden !== undefined) return hidden;
-  const hasQuorum = voters.filter(({ place }) => serves(place)).length >= facts.quorum.needed;
-  const isSpare = knowsNoLeader(next) || (!serves(next.place) && hasQuorum);
+  const hasQuorum = voters.filter(({ instance }) => serves(instance)).length >= facts.quorum.needed;
+  const isSpare = knowsNoLeader(next) || (!serves(next.instance) && hasQuorum);
   const isExcused = (member: MemberFact): boolean => isSpare && outdated.includes(member);
-  return others.find((member) => !serves(member.place) && !isExcused(member)) ?? null;
+  return others.find((member) => !serves(member.instance) && !isExcused(member)) ?? null;
 }

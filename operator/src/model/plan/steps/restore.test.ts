@@ -34,8 +34,8 @@ function actionsFor(scene: Scene): readonly string[] {
     if (action.type === "deletePod") return [`delete ${action.pod}`];
     if (action.type !== "apply") return action.type === "bootstrap" ? ["bootstrap"] : [];
     const { kind, metadata } = action.object;
-    const isTold = ["PersistentVolumeClaim", "Pod", "StatefulSet"].includes(kind);
-    return isTold ? [`${kind} ${metadata.name}`] : [];
+    const isReported = ["PersistentVolumeClaim", "Pod", "StatefulSet"].includes(kind);
+    return isReported ? [`${kind} ${metadata.name}`] : [];
   });
 }
 
@@ -74,10 +74,10 @@ test("the backup is restored into the first volume before there are nodes", () =
 test("the nodes start once the backup is restored, and the pod goes once that is recorded", () => {
   const done = { ...ownClaim, restorePod: podWith(restored) };
   assert.deepEqual(actionsFor(done), ["StatefulSet demo"]);
-  const { status, story } = planFor(done);
+  const { status, statusEvents } = planFor(done);
   assert.equal(status.clusterId, CLUSTER_ID);
-  const told = story.find(({ reason }) => reason === "Restored")?.note;
-  assert.match(told ?? "", /with 5 keys, which continues at revision 1000000$/);
+  const reported = statusEvents.find(({ reason }) => reason === "Restored")?.note;
+  assert.match(reported ?? "", /with 5 keys, which continues at revision 1000000$/);
   const recorded = { ...done, status, statefulSet: {} };
   assert.deepEqual(actionsFor(recorded), ["StatefulSet demo", "delete demo-restore"]);
 });
@@ -97,15 +97,15 @@ test("a store that existed is never restored again, whatever is lost", () => {
 test("volume claims of an earlier cluster are left alone, and the user decides", () => {
   const scene = { ...first, claims: 2 };
   assert.deepEqual(actionsFor(scene), []);
-  const { status, story } = planFor(scene);
+  const { status, statusEvents } = planFor(scene);
   const message = conditionOf(status, "Degraded")?.message ?? "";
   assert.match(message, /claims data-demo-0, data-demo-1 of an earlier cluster exist: delete them/);
   assert.deepEqual(
-    story.filter(({ type }) => type === "Warning").map(({ reason, note }) => [reason, note]),
+    statusEvents.filter(({ type }) => type === "Warning").map(({ reason, note }) => [reason, note]),
     [["RestoreFailed", message]],
   );
-  const going = { 0: { isDeleting: true }, 1: { isDoomed: true } };
-  assert.deepEqual(reasonsFor({ ...scene, claimChanges: going }).slice(1), [
+  const deleted = { 0: { isDeleting: true }, 1: { hasDeletedOwner: true } };
+  assert.deepEqual(reasonsFor({ ...scene, claimChanges: deleted }).slice(1), [
     "Restoring",
     "AsExpected",
   ]);

@@ -18,7 +18,7 @@ export interface Retirement {
 }
 
 export function retireMember(facts: Facts, member: MemberFact, retirement: Retirement): StepResult {
-  if (member.isLeader) return handOver(facts, member, retirement);
+  if (member.isLeader) return transferLeadership(facts, member, retirement);
   if (isInService(facts, member)) return drain(member, retirement);
   const { reason, task, isReplacement } = retirement;
   const { name, nodeId } = member;
@@ -33,13 +33,13 @@ export function retireMember(facts: Facts, member: MemberFact, retirement: Retir
 }
 
 /** Whether clients of the Service may still be sent to the member's pod. */
-function isInService({ now }: Facts, { place }: MemberFact): boolean {
-  if (place?.pod == null) return false;
-  const { isReady, readySince } = place.pod;
+function isInService({ now }: Facts, { instance }: MemberFact): boolean {
+  if (instance?.pod == null) return false;
+  const { isReady, readySince } = instance.pod;
   return isReady || now - readySince < OUT_OF_SERVICE_AFTER_MS;
 }
 
-function handOver(facts: Facts, leader: MemberFact, retirement: Retirement): StepResult {
+function transferLeadership(facts: Facts, leader: MemberFact, retirement: Retirement): StepResult {
   const { reason, task, isReplacement } = retirement;
   const target = isReplacement ? substituteLeader(facts) : transferTarget(facts);
   if (target === null) {
@@ -88,6 +88,6 @@ function ableVoters({ members }: Facts): readonly MemberFact[] {
   return members.filter(({ isVoter, isLeader, isCaughtUp }) => isVoter && !isLeader && isCaughtUp);
 }
 
-function isOld(facts: Facts, { place }: MemberFact): boolean {
-  return place !== null && isOutdated(facts, place);
+function isOld(facts: Facts, { instance }: MemberFact): boolean {
+  return instance !== null && isOutdated(facts, instance);
 }

@@ -38,9 +38,9 @@ test("a node whose key was deleted is restarted, or its certificate would run ou
 test("leadership goes to a voter that is updated and caught up", () => {
   const podChanges = { 0: old };
   assert.deepEqual(respond(rollingUpdate, { podChanges }), ["transferLeadership demo-1"]);
-  const said = respond(rollingUpdate, { podChanges, lag: { 1: 101 } });
+  const reported = respond(rollingUpdate, { podChanges, lag: { 1: 101 } });
   assert.match(
-    String(said),
+    String(reported),
     /^wait Rolling: .*waits: demo-1 is up to 1000 entries behind the leader/,
   );
 });
@@ -98,12 +98,12 @@ test("nothing restarts while another member is away, lags, is not ready or is go
     { learners: [1], lag: { 1: 5000 }, podChanges: allOld },
   ] as const;
   for (const scene of others) {
-    const said = respond(rollingUpdate, scene);
+    const reported = respond(rollingUpdate, scene);
     // A member that is impaired anyway comes first, and only it.
-    if (Array.isArray(said)) assert.match(said.join(), /^(delete|evict)Pod demo-1$/);
+    if (Array.isArray(reported)) assert.match(reported.join(), /^(delete|evict)Pod demo-1$/);
     else
       assert.match(
-        String(said),
+        String(reported),
         /^wait Rolling: . of 3 pods have an old revision; waits: .*demo-1/,
       );
   }
@@ -148,17 +148,20 @@ test("an updated pod that does not become ready stops the roll and is named, wit
 
 test("without a Secret that a restarted pod would need, not even the first one restarts", () => {
   for (const name of ["demo-keyring", "demo-auth", "demo-peer"]) {
-    for (const change of [null, { keys: [] }, { fault: "it is too short" }]) {
+    for (const change of [null, { keys: [] }, { error: "it is too short" }]) {
       const secretChanges = { [name]: change };
-      const said = String(respond(rollingUpdate, { podChanges: allOld, secretChanges }));
-      assert.match(said, /^blocked RollFailing: 3 of 3 pods have an old revision; .*would not st/);
-      assert.match(said, new RegExp(`Secret ${name}`));
+      const reported = String(respond(rollingUpdate, { podChanges: allOld, secretChanges }));
+      assert.match(
+        reported,
+        /^blocked RollFailing: 3 of 3 pods have an old revision; .*would not st/,
+      );
+      assert.match(reported, new RegExp(`Secret ${name}`));
     }
   }
   const spec = { encryption: { secretName: "own-ring" } };
   const secretChanges = { "own-ring": null };
-  const said = String(respond(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
-  assert.match(said, /^blocked .*own-ring of spec.encryption.secretName does not exist/);
+  const reported = String(respond(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
+  assert.match(reported, /^blocked .*own-ring of spec.encryption.secretName does not exist/);
 });
 
 test("a scale-up that finds no room holds no roll up", () => {
@@ -182,8 +185,11 @@ test("no voter restarts when the others wouldn't be a majority of the store", ()
 
 test("a paused roll waits and says so", () => {
   const spec = { updatePolicy: { pause: true } };
-  const said = respond(rollingUpdate, { spec, podChanges: allOld });
-  assert.match(String(said), /^blocked RollPaused: 3 of 3 pods .*spec.updatePolicy.pause is true/);
+  const reported = respond(rollingUpdate, { spec, podChanges: allOld });
+  assert.match(
+    String(reported),
+    /^blocked RollPaused: 3 of 3 pods .*spec.updatePolicy.pause is true/,
+  );
 });
 
 test("without a leader, or before the controller knows the revision, nothing restarts", () => {
@@ -197,6 +203,6 @@ test("without a leader, or before the controller knows the revision, nothing res
 
 test("a pod whose claim is being deleted is not restarted: its data would go", () => {
   const claimChanges = { 1: { isDeleting: true } };
-  const said = respond(rollingUpdate, { podChanges: { 1: old }, claimChanges });
-  assert.match(String(said), /^wait Rolling: .*volume claim data-demo-1 was deleted/);
+  const reported = respond(rollingUpdate, { podChanges: { 1: old }, claimChanges });
+  assert.match(String(reported), /^wait Rolling: .*volume claim data-demo-1 was deleted/);
 });

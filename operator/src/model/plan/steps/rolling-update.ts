@@ -7,9 +7,9 @@
 import { formatTime, parseTime } from "../../time.ts";
 import { isAuditBlocked, isNodeReady } from "../facts/clients.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
-import { describePlace, type Place } from "../facts/instances.ts";
+import { describeInstance, type Instance } from "../facts/instances.ts";
 import { describeLag, type MemberFact } from "../facts/members.ts";
-import { othersNeeded, whyDoomed } from "../facts/replacement.ts";
+import { othersNeeded, whyDataIsAtRisk } from "../facts/replacement.ts";
 import { hasLasted, leaderless, podNotReady } from "../facts/symptoms.ts";
 import { ROLL_READY_WITHIN_MS } from "../limits.ts";
 import { isLeaderless } from "../status/available.ts";
@@ -24,8 +24,8 @@ import { transferTarget } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
 
 export const rollingUpdate: Step = (facts) => {
-  const outdated = facts.places.filter(
-    (place) => isOutdated(facts, place) && isToStay(facts, place),
+  const outdated = facts.instances.filter(
+    (instance) => isOutdated(facts, instance) && isToStay(facts, instance),
   );
   if (outdated.length === 0) return null;
   const isOld = outdated.some(({ pod }) => pod?.revision !== facts.updateRevision);
@@ -36,28 +36,29 @@ export const rollingUpdate: Step = (facts) => {
     return { type: "blocked", reason: "RollPaused", message, event: "RollPaused" };
   }
   const candidates = facts.members.filter(
-    ({ place }) => place !== null && outdated.includes(place),
+    ({ instance }) => instance !== null && outdated.includes(instance),
   );
   const [next] = inRestartOrder(facts, candidates);
   const awaited = next === undefined ? null : awaitedBy(facts, next, candidates);
-  const failing = facts.places.find((place) => isFailedUpdate(facts, place));
+  const failing = facts.instances.find((instance) => isFailedUpdate(facts, instance));
   // A pod that gets no clients can't do worse with the new revision.
   const mayCure = next !== undefined && awaited === null && isOutOfService(facts, next);
   if (failing !== undefined && !mayCure) return failure(failing, task);
-  if (facts.startFaults.length > 0) return unstartable(facts, task);
+  if (facts.startErrors.length > 0) return unstartable(facts, task);
   const history = { live: facts.cluster.status, now: facts.now };
-  const staysLeaderless = facts.isSurveyed && isLeaderless(facts) && hasLasted(history, leaderless);
+  const staysLeaderless =
+    facts.hasQueriedNodes && isLeaderless(facts) && hasLasted(history, leaderless);
   if (facts.leaderView === null && !staysLeaderless) {
     return { type: "wait", reason: "Rolling", message: `${task}; waits for a leader` };
   }
-  if (next?.place == null || awaited !== null) {
+  if (next?.instance == null || awaited !== null) {
     const why = awaited === null ? "they are no members yet" : describeAwaited(awaited);
     return { type: "wait", reason: "Rolling", message: `${task}; waits: ${why}` };
   }
-  const kept = whyDoomed(next.place) ?? whyIndispensable(facts, next);
+  const kept = whyDataIsAtRisk(next.instance) ?? whyIndispensable(facts, next);
   if (kept !== null) return { type: "wait", reason: "Rolling", message: `${task}; waits: ${kept}` };
-  return next.isLeader && facts.quorum.voters > 1 && canHandOver(facts, next)
-    ? handOver(facts, next, task)
+  return next.isLeader && facts.quorum.voters > 1 && canTransferLeadership(facts, next)
+    ? transferLeadership(facts, next, task)
     : restart(facts, next, task);
 };
 
@@ -72,16 +73,16 @@ function awaitedBy(
 }
 
 /** Above `replicas` the StatefulSet removes it anyway. */
-function isToStay({ replicas }: Facts, { pod, ordinal }: Place): boolean {
+function isToStay({ replicas }: Facts, { pod, ordinal }: Instance): boolean {
   return ordinal < replicas && pod?.deletingUntil === null;
 }
 
 /** With too few others, a new revision that doesn't start would take the store down. */
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
-  const { name, isVoter, isHeard, place } = member;
+  const { name, isVoter, isHeard, instance } = member;
   const { quorum, spec } = facts;
   // No voter can be added without a leader, and one that contributes nothing can't be missed.
-  const isIdle = !isHeard && !isNodeReady(place) && isOutOfService(facts, member);
+  const isIdle = !isHeard && !isNodeReady(instance) && isOutOfService(facts, member);
   if (facts.leaderView === null || isIdle) return null;
   const others = quorum.voters - 1;
   const needed = Math.max(othersNeeded(facts), Math.min(spec.replicas, 3) - 1);
@@ -89,49 +90,49 @@ function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   return `${name} restarts when there are ${needed} other voters, and there are ${others}`;
 }
 
-function describeAwaited({ place, name, lag, isHealthy }: MemberFact): string {
-  if (isHealthy && lag !== null && place?.pod?.isReady === true) {
+function describeAwaited({ instance, name, lag, isHealthy }: MemberFact): string {
+  if (isHealthy && lag !== null && instance?.pod?.isReady === true) {
     return `${name} is ${describeLag(lag)}`;
   }
-  return place === null ? `pod ${name} does not exist yet` : describePlace(place);
+  return instance === null ? `pod ${name} does not exist yet` : describeInstance(instance);
 }
 
-function isFailedUpdate(facts: Facts, place: Place): boolean {
-  const { pod } = place;
-  if (pod === null || isOutdated(facts, place) || !isToStay(facts, place)) return false;
+function isFailedUpdate(facts: Facts, instance: Instance): boolean {
+  const { pod } = instance;
+  if (pod === null || isOutdated(facts, instance) || !isToStay(facts, instance)) return false;
   // A pod of a scale-up that finds no room says nothing about the revision.
-  if (memberAt(facts, place) === null) return false;
-  if (pod.isReady || place.standing === "blank") return false;
-  if (place.standing === "joined") {
+  if (memberAt(facts, instance) === null) return false;
+  if (pod.isReady || instance.state === "blank") return false;
+  if (instance.state === "joined") {
     // Time in which the node was catching up, or had no leader, doesn't count.
-    const grace = { symptom: podNotReady(place.name), ms: ROLL_READY_WITHIN_MS };
+    const grace = { symptom: podNotReady(instance.name), ms: ROLL_READY_WITHIN_MS };
     return hasLasted({ live: facts.cluster.status, now: facts.now }, grace);
   }
   return facts.now - pod.readySince > ROLL_READY_WITHIN_MS;
 }
 
-function failure(place: Place, task: string): StepResult {
-  const since = formatTime(place.pod?.readySince ?? 0);
-  const what = `${place.name} has the new revision and is not ready since ${since}`;
-  const message = `${task}; the roll stops: ${what} (${describePlace(place)})`;
+function failure(instance: Instance, task: string): StepResult {
+  const since = formatTime(instance.pod?.readySince ?? 0);
+  const what = `${instance.name} has the new revision and is not ready since ${since}`;
+  const message = `${task}; the roll stops: ${what} (${describeInstance(instance)})`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
 /** Pods that run have what they started with; the first that restarts would be down for good. */
-function unstartable({ startFaults }: Facts, task: string): StepResult {
-  const message = `${task}; the roll stops: a pod would not start: ${startFaults.join("; ")}`;
+function unstartable({ startErrors }: Facts, task: string): StepResult {
+  const message = `${task}; the roll stops: a pod would not start: ${startErrors.join("; ")}`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
 /** If it can't, the restart costs an election, and the other voters are caught up for that. */
-function canHandOver({ cluster, now }: Facts, { place }: MemberFact): boolean {
+function canTransferLeadership({ cluster, now }: Facts, { instance }: MemberFact): boolean {
   // A blocked audit log rejects the operator's requests, too.
-  if (isAuditBlocked(place)) return false;
+  if (isAuditBlocked(instance)) return false;
   const rejection = cluster.status?.rejections?.find(({ code }) => code === "LEADER_UNCHANGED");
   return now - (parseTime(rejection?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;
 }
 
-function handOver(facts: Facts, leader: MemberFact, task: string): StepResult {
+function transferLeadership(facts: Facts, leader: MemberFact, task: string): StepResult {
   const target = transferTarget(facts);
   if (target === null) {
     const message = `${task}; no caught-up voter can take over from ${leader.name}`;

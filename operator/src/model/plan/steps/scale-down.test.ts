@@ -21,8 +21,8 @@ test("the node of the highest ordinal leaves the Service first, then its member 
 
 test("a node that doesn't answer goes once Kubernetes has taken it out of the Service", () => {
   const scene = { ...to3, nodes: { 4: "unreachable" } } as const;
-  const said = respond(scaleDown, { ...scene, podChanges: { 4: { isReady: true } } });
-  assert.match(String(said), /^wait ScalingDown: .*demo-4 can't be drained/);
+  const reported = respond(scaleDown, { ...scene, podChanges: { 4: { isReady: true } } });
+  assert.match(String(reported), /^wait ScalingDown: .*demo-4 can't be drained/);
   assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-4 14"]);
 });
 
@@ -37,8 +37,8 @@ test("a drained node votes, so the next member can go whether or not it responds
 test("a leader hands over to a caught-up voter that stays before it goes", () => {
   const scene = { ...to3, leader: 4, lag: { 0: 5000, 1: 101 } };
   assert.deepEqual(respond(scaleDown, scene), ["transferLeadership demo-2"]);
-  const said = respond(scaleDown, { ...scene, lag: { 0: 101, 1: 101, 2: 101 } });
-  assert.match(String(said), /^wait ScalingDown: .*no voter that stays is caught up/);
+  const reported = respond(scaleDown, { ...scene, lag: { 0: 101, 1: 101, 2: 101 } });
+  assert.match(String(reported), /^wait ScalingDown: .*no voter that stays is caught up/);
 });
 
 test("it refuses to go below a healthy majority, with the numbers", () => {

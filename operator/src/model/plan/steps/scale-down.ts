@@ -11,9 +11,9 @@ import {
   isWanted,
   memberAt,
 } from "../facts/facts.ts";
-import type { Place } from "../facts/instances.ts";
+import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
-import { whyDoomed } from "../facts/replacement.ts";
+import { whyDataIsAtRisk } from "../facts/replacement.ts";
 import { deleteClaim } from "./pod-actions.ts";
 import { retireMember } from "./retire-member.ts";
 import { event, type Step, type StepResult } from "./step.ts";
@@ -32,34 +32,36 @@ export const scaleDown: Step = (facts) => {
   }
   // A dead member may have to go before a healthy one can.
   const next = surplus.find(
-    (member) => isSafeWithout(facts, member) && doomedWithout(facts, member).length === 0,
+    (member) => isSafeWithout(facts, member) && atRiskWithout(facts, member).length === 0,
   );
   if (next === undefined) return rejection(facts, highest, task);
   return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
 };
 
 /** Members whose data would go with their pods, if a majority of it needs this member. */
-function doomedWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
+function atRiskWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
   if (!removed.isVoter || !hasLastingData(removed)) return [];
   const rest = members.filter(({ nodeId }) => nodeId !== removed.nodeId);
   const { healthy, needed } = countQuorum(rest);
-  const doomed = rest.filter((member) => member.isVoter && member.isHealthy && isDoomed(member));
-  return healthy - doomed.length >= needed ? [] : doomed;
+  const atRisk = rest.filter(
+    (member) => member.isVoter && member.isHealthy && hasDeletedClaim(member),
+  );
+  return healthy - atRisk.length >= needed ? [] : atRisk;
 }
 
-function hasLastingData({ place, isGhost }: MemberFact): boolean {
-  const isWhole = place?.claim != null && place.claim.phase !== "Lost" && !isGhost;
-  return isWhole && whyDoomed(place) === null && place.standing !== "corrupt";
+function hasLastingData({ instance, isOrphaned }: MemberFact): boolean {
+  const isWhole = instance?.claim != null && instance.claim.phase !== "Lost" && !isOrphaned;
+  return isWhole && whyDataIsAtRisk(instance) === null && instance.state !== "corrupt";
 }
 
-function isDoomed({ place }: MemberFact): boolean {
-  return place !== null && whyDoomed(place) !== null;
+function hasDeletedClaim({ instance }: MemberFact): boolean {
+  return instance !== null && whyDataIsAtRisk(instance) !== null;
 }
 
 function rejection(facts: Facts, member: MemberFact, task: string): StepResult {
   const rest = facts.members.filter(({ nodeId }) => nodeId !== member.nodeId);
-  const doomed = isSafeWithout(facts, member) ? doomedWithout(facts, member) : [];
-  const names = doomed.map(({ name }) => name).join(", ");
+  const atRisk = isSafeWithout(facts, member) ? atRiskWithout(facts, member) : [];
+  const names = atRisk.map(({ name }) => name).join(", ");
   const why =
     names === ""
       ? describeQuorum(countQuorum(rest))
@@ -69,20 +71,20 @@ function rejection(facts: Facts, member: MemberFact, task: string): StepResult {
 }
 
 /**
- * Waits for the pods above the StatefulSet's replicas to stop, then deletes their claims if the spec
- * says so. It needs the leader's member list, which is confirmed again before each deletion.
+ * Waits for the pods above the StatefulSet's replicas to stop, then deletes their claims if the
+ * spec says so. It needs the leader's member list, which is confirmed again before each deletion.
  */
 export const leftoverClaims: Step = (facts) => {
-  const { leaderView, spec, statefulSet, replicas, places } = facts;
+  const { leaderView, spec, statefulSet, replicas, instances } = facts;
   if (leaderView === null || statefulSet === null || spec.replicas === 0) return null;
   const first = Math.max(replicas, statefulSet.replicas);
-  const leftover = places.filter(
-    (place) => place.ordinal >= first && memberAt(facts, place) === null,
+  const leftover = instances.filter(
+    (instance) => instance.ordinal >= first && memberAt(facts, instance) === null,
   );
   return deletion(facts, leftover) ?? awaitEnd(leftover);
 };
 
-function deletion({ spec }: Facts, leftover: readonly Place[]): StepResult | null {
+function deletion({ spec }: Facts, leftover: readonly Instance[]): StepResult | null {
   if (spec.storage.retention.whenScaled === "Retain") return null;
   const free = leftover.filter(({ pod, claim }) => pod === null && claim?.isDeleting === false);
   if (free.length === 0) return null;
@@ -92,17 +94,21 @@ function deletion({ spec }: Facts, leftover: readonly Place[]): StepResult | nul
     type: "act",
     reason: "ScalingDown",
     message: `deletes ${names}: ${why}`,
-    actions: free.flatMap((place) => deleteClaim(place, why)),
+    actions: free.flatMap((instance) => deleteClaim(instance, why)),
     events: [event("DeletingClaim", `${names}: ${why}`)],
   };
 }
 
 /** Told as long as it lasts: whoever waits for the end may scale again, or count claims. */
-function awaitEnd(leftover: readonly Place[]): StepResult | null {
-  const going = leftover.flatMap(({ name, pod, claim }) => {
+function awaitEnd(leftover: readonly Instance[]): StepResult | null {
+  const terminating = leftover.flatMap(({ name, pod, claim }) => {
     if (pod !== null) return [name];
     return claim?.isDeleting === true ? [claim.name] : [];
   });
-  if (going.length === 0) return null;
-  return { type: "wait", reason: "ScalingDown", message: `waits for ${going.join(", ")} to go` };
+  if (terminating.length === 0) return null;
+  return {
+    type: "wait",
+    reason: "ScalingDown",
+    message: `waits for ${terminating.join(", ")} to go`,
+  };
 }

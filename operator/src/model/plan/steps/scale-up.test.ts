@@ -28,12 +28,12 @@ test("it tells how far behind a learner is, and why a pod is awaited", () => {
 });
 
 test("what it tells of a learner under load stays the same from look to look", () => {
-  const told = new Set(
+  const reported = new Set(
     [120, 133, 260, 407, 902, 951].map((lag) =>
       respond(scaleUp, { voters: [0, 1], learners: [2], lag: { 2: lag } }),
     ),
   );
-  assert.equal(told.size, 1);
+  assert.equal(reported.size, 1);
 });
 
 test("nobody is admitted without a leader, from above spec.replicas, or while it is going", () => {
@@ -53,6 +53,6 @@ test("there is nothing to do when every wanted node is a voter", () => {
 
 test("a node is not admitted on a claim that is being deleted", () => {
   const claimChanges = { 2: { isDeleting: true } };
-  const said = respond(scaleUp, { voters: [0, 1], nodes: { 2: "blank" }, claimChanges });
-  assert.match(String(said), /^wait/);
+  const reported = respond(scaleUp, { voters: [0, 1], nodes: { 2: "blank" }, claimChanges });
+  assert.match(String(reported), /^wait/);
 });

@@ -3,7 +3,7 @@
  * promotes them itself when they have caught up; this step tells how far behind they are.
  */
 import { type Facts, memberAt } from "../facts/facts.ts";
-import { describePlace, type Place } from "../facts/instances.ts";
+import { describeInstance, type Instance } from "../facts/instances.ts";
 import { describeLag, type MemberFact } from "../facts/members.ts";
 import { event, type Step } from "./step.ts";
 
@@ -20,7 +20,9 @@ export const scaleUp: Step = (facts) => {
     : "ScalingUp";
   const task = `${quorum.voters} of ${spec.replicas} nodes are voters`;
   if (leaderView === null) return { type: "wait", reason, message: `${task}; waits for a leader` };
-  const blank = facts.places.find((place) => missing.includes(place.name) && isReadyToJoin(place));
+  const blank = facts.instances.find(
+    (instance) => missing.includes(instance.name) && isReadyToJoin(instance),
+  );
   if (blank !== undefined && memberAt(facts, blank) === null) {
     const why = `${task}; ${blank.name} is blank: admits it as a learner`;
     return {
@@ -39,8 +41,8 @@ export const scaleUp: Step = (facts) => {
 };
 
 /** A member on a claim that is being deleted would lose its data at the next restart. */
-function isReadyToJoin({ standing, pod, claim }: Place): boolean {
-  return standing === "blank" && pod?.deletingUntil === null && claim?.isDeleting === false;
+function isReadyToJoin({ state, pod, claim }: Instance): boolean {
+  return state === "blank" && pod?.deletingUntil === null && claim?.isDeleting === false;
 }
 
 function isWantedMember({ spec }: Facts, { ordinal }: MemberFact): boolean {
@@ -53,13 +55,13 @@ function missingNames({ spec, cluster, members }: Facts): readonly string[] {
   );
 }
 
-function describeLearner({ name, nodeId, lag, place, takesPart }: MemberFact): string {
+function describeLearner({ name, nodeId, lag, instance, takesPart }: MemberFact): string {
   const who = `${name} (node ${nodeId}) is a learner`;
-  if (place !== null && !takesPart) return `${who}; ${describePlace(place)}`;
+  if (instance !== null && !takesPart) return `${who}; ${describeInstance(instance)}`;
   return lag === null ? who : `${who}, ${describeLag(lag)}`;
 }
 
-function describeMissing({ places }: Facts, name: string): string {
-  const place = places.find((one) => one.name === name);
-  return place === undefined ? `pod ${name} does not exist yet` : describePlace(place);
+function describeMissing({ instances }: Facts, name: string): string {
+  const instance = instances.find((one) => one.name === name);
+  return instance === undefined ? `pod ${name} does not exist yet` : describeInstance(instance);
 }

@@ -11,7 +11,7 @@ import { recoveryResult } from "../recovery/report.ts";
 import { addresses } from "./addresses.ts";
 import { bootstrap, restore } from "./bootstrap.ts";
 import { moveVolumes } from "./move-volumes.ts";
-import { ghostLearners, removedNodes, replaceMember } from "./replace-member.ts";
+import { orphanedLearners, removedNodes, replaceMember } from "./replace-member.ts";
 import { rollingUpdate } from "./rolling-update.ts";
 import { leftoverClaims, scaleDown } from "./scale-down.ts";
 import { scaleUp } from "./scale-up.ts";
@@ -23,7 +23,7 @@ export const steps: readonly { readonly name: string; readonly run: Step }[] = [
   { name: "restore", run: restore },
   { name: "bootstrap", run: bootstrap },
   { name: "removed-nodes", run: removedNodes },
-  { name: "ghost-learners", run: ghostLearners },
+  { name: "orphaned-learners", run: orphanedLearners },
   { name: "replace-member", run: replaceMember },
   { name: "scale-down", run: scaleDown },
   { name: "move-volumes", run: moveVolumes },
@@ -44,7 +44,7 @@ export interface StepsOutcome {
  * would starve the rolling update that brings the correction.
  */
 function unlessRejected(facts: Facts, result: StepResult | null): StepResult | null {
-  if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.place ?? null)) return result;
+  if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.instance ?? null)) return result;
   const needsLeader = result.actions.some(({ type }) => LEADER_REQUESTS.has(type));
   const message = `${result.message}; waits: the leader's audit log is blocked`;
   return needsLeader ? { type: "wait", reason: result.reason, message } : result;

@@ -37,13 +37,18 @@ test("a node beside a crashing sidecar isn't stuck, even if the operator can't r
 });
 
 test("a program that has never responded is stuck, though it runs", () => {
-  const mute = { revision: "old", isReady: false, isStarted: false } as const;
+  const unreachable = { revision: "old", isReady: false, isStarted: false } as const;
   const scenes: readonly Scene[] = [
-    { status: {}, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: mute } },
-    { spec: { replicas: 1 }, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: mute } },
+    { status: {}, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: unreachable } },
+    {
+      spec: { replicas: 1 },
+      leader: null,
+      nodes: { 0: "unreachable" },
+      podChanges: { 0: unreachable },
+    },
   ];
   for (const scene of scenes) assert.deepEqual(respond(stuckPods, scene), ["deletePod demo-0"]);
-  const young = { ...mute, readySince: NOW - 120_000 };
+  const young = { ...unreachable, readySince: NOW - 120_000 };
   assert.equal(respond(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
 });
 

@@ -6,94 +6,100 @@
  */
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
 import {
-  describePlace,
+  describeInstance,
+  type Instance,
   isFailing,
   isStuck,
   isUnscheduled,
-  type Place,
 } from "../facts/instances.ts";
-import { whyDoomed } from "../facts/replacement.ts";
+import { whyDataIsAtRisk } from "../facts/replacement.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 import { deletePod } from "./pod-actions.ts";
 import { event, type Step, type StepResult } from "./step.ts";
 
 export const stuckPods: Step = (facts) => {
-  if (facts.spec.updatePolicy.pause || !facts.isSurveyed) return null;
-  const idle = facts.places.filter((place) => isOutdated(facts, place) && isIdle(facts, place));
-  const kept = idle.filter((place) => isLastHold(facts, place));
-  const stuck = idle.filter((place) => !kept.includes(place));
+  if (facts.spec.updatePolicy.pause || !facts.hasQueriedNodes) return null;
+  const idle = facts.instances.filter(
+    (instance) => isOutdated(facts, instance) && isIdle(facts, instance),
+  );
+  const kept = idle.filter((instance) => isLastHold(facts, instance));
+  const stuck = idle.filter((instance) => !kept.includes(instance));
   if (stuck.length === 0) return kept.length === 0 ? null : keep(facts, kept);
-  const failing = facts.places.find((place) => isFailedCure(facts, place));
-  const due = stuck.filter((place) => failing === undefined || isBeyondHarm(facts, place));
+  const failing = facts.instances.find((instance) => isFailedCure(facts, instance));
+  const due = stuck.filter((instance) => failing === undefined || isBeyondHarm(facts, instance));
   if (failing !== undefined && due.length === 0) return uncured(stuck, failing);
-  const actions = due.flatMap((place) => deletePod(facts, place, whyDeleted(place)));
+  const actions = due.flatMap((instance) => deletePod(facts, instance, whyDeleted(instance)));
   if (actions.length === 0) return null;
   return {
     type: "act",
     reason: "Rolling",
-    message: `replaces pods of an old revision: ${due.map(describePlace).join("; ")}`,
+    message: `replaces pods of an old revision: ${due.map(describeInstance).join("; ")}`,
     actions,
-    events: due.map((place) => event("DeletingStuckPod", whyDeleted(place))),
+    events: due.map((instance) => event("DeletingStuckPod", whyDeleted(instance))),
   };
 };
 
-function isIdle(facts: Facts, place: Place): boolean {
-  const { pod, standing } = place;
+function isIdle(facts: Facts, instance: Instance): boolean {
+  const { pod, state } = instance;
   if (pod === null || pod.deletingUntil !== null) return false;
-  if (standing === "blank" || standing === "removed" || standing === "incompatible") return true;
+  if (state === "blank" || state === "removed" || state === "incompatible") return true;
   const isLasting = !pod.isReady && facts.now - pod.readySince > STUCK_AFTER_MS;
-  const isMember = memberAt(facts, place) !== null;
+  const isMember = memberAt(facts, instance) !== null;
   // With a leader, the rolling update gets to members that have halted.
-  if (standing === "starting" || standing === "corrupt") {
+  if (state === "starting" || state === "corrupt") {
     return isLasting && (facts.leaderView === null || !isMember);
   }
-  return standing === "unreachable" && (isStuck(pod, facts.now) || (isLasting && !isMember));
+  return state === "unreachable" && (isStuck(pod, facts.now) || (isLasting && !isMember));
 }
 
 /**
  * Whether an old pod is replaced although a pod of the new revision is stuck. One that is too old
  * for its data never recovers. One that crashes may hold the room that the new pod is waiting for.
  */
-function isBeyondHarm(facts: Facts, { pod, standing }: Place): boolean {
-  if (standing === "incompatible") return true;
-  const stuck = facts.places.filter((place) => isFailedCure(facts, place));
-  const lackRoom = stuck.every((place) => place.pod !== null && isUnscheduled(place.pod));
-  return standing === "unreachable" && pod !== null && isFailing(pod) && lackRoom;
+function isBeyondHarm(facts: Facts, { pod, state }: Instance): boolean {
+  if (state === "incompatible") return true;
+  const stuck = facts.instances.filter((instance) => isFailedCure(facts, instance));
+  const areUnschedulable = stuck.every(
+    (instance) => instance.pod !== null && isUnscheduled(instance.pod),
+  );
+  return state === "unreachable" && pod !== null && isFailing(pod) && areUnschedulable;
 }
 
 /** Its pod is all that keeps the data of a member: the volume claim is being deleted. */
-function isLastHold(facts: Facts, place: Place): boolean {
+function isLastHold(facts: Facts, instance: Instance): boolean {
   return (
-    whyDoomed(place) !== null &&
-    place.standing !== "blank" &&
-    place.standing !== "removed" &&
-    (facts.leaderView === null || memberAt(facts, place) !== null)
+    whyDataIsAtRisk(instance) !== null &&
+    instance.state !== "blank" &&
+    instance.state !== "removed" &&
+    (facts.leaderView === null || memberAt(facts, instance) !== null)
   );
 }
 
 /** With a quorum, the members are replaced one at a time. */
-function keep({ leaderView }: Facts, kept: readonly Place[]): StepResult | null {
+function keep({ leaderView }: Facts, kept: readonly Instance[]): StepResult | null {
   if (leaderView !== null) return null;
-  const pods = kept.map((place) => `${describePlace(place)}; ${whyDoomed(place)}`).join("; ");
+  const pods = kept
+    .map((instance) => `${describeInstance(instance)}; ${whyDataIsAtRisk(instance)}`)
+    .join("; ");
   const remedy = "correct them in place with kubectl set image pod/NAME node=IMAGE";
   const message = `pods of an old revision don't run, and stay: ${pods}; ${remedy}`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
 /** A member runs no better with the new revision: it would take down whoever gets it next. */
-function isFailedCure(facts: Facts, place: Place): boolean {
+function isFailedCure(facts: Facts, instance: Instance): boolean {
   return (
-    !isOutdated(facts, place) &&
-    memberAt(facts, place) !== null &&
-    place.pod !== null &&
-    place.standing === "unreachable" &&
-    isStuck(place.pod, facts.now)
+    !isOutdated(facts, instance) &&
+    memberAt(facts, instance) !== null &&
+    instance.pod !== null &&
+    instance.state === "unreachable" &&
+    isStuck(instance.pod, facts.now)
   );
 }
 
-function uncured(stuck: readonly Place[], failing: Place): StepResult {
-  const pods = `pods of an old revision don't run: ${stuck.map(describePlace).join("; ")}`;
-  const why = `they stay, because the new one doesn't run either: ${describePlace(failing)}`;
+function uncured(stuck: readonly Instance[], failing: Instance): StepResult {
+  const pods = `pods of an old revision don't run: ${stuck.map(describeInstance).join("; ")}`;
+  const why = `they stay, because the new one doesn't run either: ${describeInstance(failing)}`;
   return {
     type: "blocked",
     reason: "RollFailing",
@@ -102,6 +108,6 @@ function uncured(stuck: readonly Place[], failing: Place): StepResult {
   };
 }
 
-function whyDeleted(place: Place): string {
-  return `${describePlace(place)}; its revision ${place.pod?.revision ?? ""} is an old one`;
+function whyDeleted(instance: Instance): string {
+  return `${describeInstance(instance)}; its revision ${instance.pod?.revision ?? ""} is outdated`;
 }
