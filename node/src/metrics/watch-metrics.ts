@@ -10,6 +10,6 @@ export const watchMetrics: readonly PulledMetric[] = [
   items(
     "kvcluster_watch_changes_total",
     "Events sent to watches, counted once for each watch.",
-    ({ watches }) => single(watches.changesTold),
+    ({ watches }) => single(watches.changesSent),
   ),
 ];

@@ -270,18 +270,6 @@ export class Gate {
     return this.#writePort(caller, true);
   }
 
-  /** For the watch hub, until it reads through the port. */
-  replicaFor(caller: Caller, needs: readonly Need[]): ReplicaService {
-    this.authorize(caller, needs);
-    return this.#driver(null);
-  }
-
-  /** For the watch hub, until it reads through the port. */
-  replicaForMore(caller: Caller, needs: readonly Need[]): ReplicaService {
-    this.#check(caller, needs);
-    return this.#driver(null);
-  }
-
   /** For leaving something out of a response. A "no" isn't recorded as a rejected request. */
   allows({ identity }: Caller, need: Need): boolean {
     return identity !== null && this.#authorizer.allows(identity, need);

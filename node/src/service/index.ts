@@ -31,10 +31,16 @@ export { type ApiLog, LineLimit, limitErrorLines } from "./limits/log-limit.ts";
 export { MemoryBudget, type MemoryClient, type MemoryUsage } from "./limits/memory-budget.ts";
 export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore } from "./limits/semaphore.ts";
-export type { WatchBuffers } from "./limits/watch-buffers.ts";
 export type { Consistency, StaleLimit, StateAge } from "./replica/port.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export { codeOf, toApiError } from "./to-api-error.ts";
 export type { Change } from "./watch/changes.ts";
-export type { Watch, WatchRequest, WatchStats } from "./watch/watches.ts";
+export type { WatchStats } from "./watch/hub.ts";
+export {
+  type EventBatch,
+  PROGRESS_INTERVAL_MS,
+  type WatchEncoder,
+  type WatchStream,
+} from "./watch/stream.ts";
+export type { Watch, WatchRequest } from "./watch/watch.ts";

@@ -26,7 +26,7 @@ import { Scheduler } from "./limits/scheduler.ts";
 import { WatchBuffers } from "./limits/watch-buffers.ts";
 import type { Sealer } from "./sealer.ts";
 import { Freshness } from "./watch/freshness.ts";
-import { Watches } from "./watch/watches.ts";
+import { Watches } from "./watch/hub.ts";
 
 /** What a service is made of. */
 export interface ServicePorts {
@@ -118,7 +118,16 @@ export class Service {
     this.transactions = new Transactions(gate, { ...shared, quotas, memory });
     this.freshness = new Freshness(node, config);
     const { clients, freshness, keys, transactions } = this;
-    this.watches = new Watches({ node, gate, turns, sealer, limits, clients, freshness });
+    this.watches = new Watches({
+      applied: node.applied,
+      gate,
+      scheduler: this.scheduler,
+      buffers: this.watchBuffers,
+      sealer,
+      limits,
+      clients,
+      freshness,
+    });
     this.locks = new Locks(gate, { keys, transactions, writer, watches: this.watches });
     const queries = new MemberQueries(gate, ports.peers ?? noPeers);
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });

@@ -233,7 +233,7 @@ export function makeSources(status: (() => ReplicaStatus) | null): MetricsSource
     auth: () => authStats,
     encryption: () => (status === null ? null : encryptionStats),
     memory: () => [{ kind: "upload", bytes: 100, guaranteedBytes: 800, bytesMax: 2000 }],
-    watches: () => ({ open: 3, changesTold: 40 }),
+    watches: () => ({ open: 3, changesSent: 40 }),
     limited: () => new Map([["watches", 7]]),
     audit: () => ({ entries: 50, lost: 6, isFailing: true, sealed: null }),
   };

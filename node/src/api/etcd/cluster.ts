@@ -1,4 +1,6 @@
-/** Cluster, Maintenance, Auth and gRPC's health checks: what they ask, KVCluster has elsewhere. */
+/**
+ * The supported parts of etcd's Cluster, Maintenance and Auth services, and gRPC's health check.
+ */
 
 import {
   AlarmRequest,
@@ -27,7 +29,7 @@ import { ApiError } from "../../service/index.ts";
 import { type Call, callerOf, etcdError, etcdErrors, type Method, unary } from "../rpc/index.ts";
 import { toHeader } from "./keys.ts";
 
-/** Of etcd, whose API this is: clients use what this version has. */
+/** The version of etcd that a node reports. Clients choose features by it. */
 const API_VERSION = "3.7.0";
 
 function headerOf(call: Call) {
@@ -84,7 +86,7 @@ async function moveLeader(
   return { header: headerOf(call) };
 }
 
-/** Of everything that this node has applied. */
+/** Hashes everything that this node has applied. */
 function hash({ revision }: HashKVRequest, call: Call): HashKVResponse {
   const found = call.service.maintenance.hash(callerOf(call));
   if (revision > BigInt(found.revision)) {

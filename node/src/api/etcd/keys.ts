@@ -1,4 +1,4 @@
-/** Keys, ranges and headers between etcd's messages and the service. */
+/** Converts keys, ranges, revisions and headers between etcd's messages and the service. */
 
 import type { KeyValue, ResponseHeader } from "@kvcluster/protocol/etcd";
 import { type Revision, toRevision } from "../../kv/index.ts";
@@ -19,17 +19,17 @@ export function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return { start: key, end: isOpen(rangeEnd) ? noBytes : rangeEnd };
 }
 
-/** Whether no key can be in it: etcd finds nothing there, and the service calls it a mistake. */
+/** Whether no key can be in it: etcd finds nothing there, and the service would reject it. */
 export function isEmpty({ start, end }: KeyRange): boolean {
   return end !== null && end.length > 0 && Buffer.compare(start, end) >= 0;
 }
 
-/** No store gets as far as a number can count: whatever is above is in the future as well. */
+/** Clamps a revision to the safe integers. A larger one is in the future either way. */
 export function fromRevision(revision: bigint): Revision {
   return toRevision(Math.min(Math.max(Number(revision), 0), Number.MAX_SAFE_INTEGER));
 }
 
-/** Leases have 64 bits without a sign here, and with one in etcd's messages. */
+/** Lease IDs are unsigned in the service, and signed in etcd's messages. */
 export function fromInt64(value: bigint): bigint {
   return BigInt.asUintN(64, value);
 }

@@ -15,6 +15,28 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { putOf } from "../../../testing/api/grpc/requests.ts";
+import { inBatches } from "./leases.ts";
+
+test("batches keep the order and their limit, and end with the source's error", async () => {
+  let produced = 0;
+  async function* source(): AsyncGenerator<number> {
+    for (; produced < 10; produced += 1) yield produced;
+    throw new Error("broken");
+  }
+  const batches: (readonly number[])[] = [];
+  await assert.rejects(async () => {
+    for await (const batch of inBatches(source(), 4)) {
+      batches.push(batch);
+      await new Promise(setImmediate);
+      assert.ok(produced <= batches.flat().length + 4, "it reads one batch ahead at most");
+    }
+  }, /broken/);
+  assert.deepEqual(batches, [
+    [0, 1, 2, 3],
+    [4, 5, 6, 7],
+    [8, 9],
+  ]);
+});
 
 const ID = 7n;
 
@@ -35,7 +57,7 @@ async function put(etcd: TestEtcd, key: string, lease: bigint): Promise<bigint> 
   return header?.revision ?? 0n;
 }
 
-test("a revoked lease is answered with the revision that deleted its keys", async (t) => {
+test("the response for a revoked lease has the revision that deleted its keys", async (t) => {
   await using etcd = await makeEtcd();
   await grant(etcd);
   const revision = await put(etcd, "a", ID);
@@ -53,7 +75,7 @@ test("a revoked lease is answered with the revision that deleted its keys", asyn
   assert.equal(header?.revision, revision + 1n);
 });
 
-test("a renewed lease is answered with a revision at which it existed", async (t) => {
+test("the response for a renewed lease has a revision at which it existed", async (t) => {
   await using etcd = await makeEtcd();
   await grant(etcd);
   const revision = await put(etcd, "a", ID);

@@ -1,5 +1,6 @@
-/** Lease: etcd counts in seconds, and asking about a lease that doesn't exist is no error. */
+/** etcd's Lease service. TTLs are in seconds, and asking about a missing lease is no error. */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -22,8 +23,54 @@ import {
   streaming,
   unary,
 } from "../rpc/index.ts";
-import { inBatches } from "./batches.ts";
 import { fromInt64, toHeader, toInt64 } from "./keys.ts";
+
+/**
+ * Yields what has arrived since the last batch: at least one item and at most `itemsMax`, in order.
+ * It reads at most one batch ahead. An error of the source is thrown after the items before it.
+ */
+export async function* inBatches<T>(
+  source: AsyncIterable<T>,
+  itemsMax: number,
+): AsyncGenerator<readonly T[], void, void> {
+  let batch: T[] = [];
+  let isOpen = true;
+  let changed = Promise.withResolvers<void>();
+  const notify = (): void => {
+    changed.resolve();
+    changed = Promise.withResolvers();
+  };
+  const read = async (): Promise<void> => {
+    for await (const item of source) {
+      if (batch.push(item) === 1) notify();
+      while (isOpen && batch.length >= itemsMax) await changed.promise;
+      if (!isOpen) return;
+    }
+  };
+  const close = (): void => {
+    isOpen = false;
+    notify();
+  };
+  const reading = read();
+  reading.then(close, close);
+  try {
+    while (isOpen || batch.length > 0) {
+      if (batch.length === 0) {
+        await changed.promise;
+        // The other requests from the same read of the socket follow within this turn.
+        await nextTurn();
+        continue;
+      }
+      const items = batch;
+      batch = [];
+      notify();
+      yield items;
+    }
+    await reading;
+  } finally {
+    close();
+  }
+}
 
 /** As etcd. */
 const SECONDS_MIN = 2n;
@@ -77,7 +124,7 @@ async function keepAlive(
     const { remainingMs, revision } = await call.service.leases
       .renewAll(caller, ids)
       .catch(async (error: unknown) => {
-        // Whoever may not write has no leases.
+        // A client that can't write has no leases.
         if (!(error instanceof ApiError && error.code === "FORBIDDEN")) throw error;
         return { ...(await call.service.gate.newestPositionFor(caller)), remainingMs: [] };
       });

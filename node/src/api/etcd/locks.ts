@@ -115,7 +115,7 @@ async function observe(
   }
 }
 
-/** They wait for their turn as long as it takes. */
+/** These calls wait in the queue without a deadline. */
 const waits = { mutates: true, isStream: true };
 const mutates = { mutates: true };
 
@@ -144,7 +144,7 @@ export const lockMethods: Readonly<Record<string, Method>> = {
     async ({ leader }, call) => {
       const remove = (start: Uint8Array) =>
         ({ type: "delete", range: { start, end: null }, returnsPrevious: false }) as const;
-      // Whoever doesn't lead any more has resigned already.
+      // As in etcd, it also succeeds if the client is no longer the leader.
       const { header } = await asLeader(leader, remove, call);
       return { header };
     },

@@ -14,9 +14,9 @@ test("a long list is encoded piece by piece, and is one message", async (t) => {
   }));
   const header = { clusterId: 1n, memberId: 2n, revision: 3n, raftTerm: 4n };
   const response = { header, kvs, more: true, count: 9_000n };
-  const turns = new Scheduler().reads;
-  const pieces = t.mock.method(turns, "run").mock;
-  const encoded = await encodeRange(response, turns);
+  const queue = new Scheduler().reads;
+  const pieces = t.mock.method(queue, "run").mock;
+  const encoded = await encodeRange(response, queue);
   assert.equal(pieces.callCount(), 3);
   const read = RangeResponse.encode(RangeResponse.decode(encoded));
   assert.ok(Buffer.compare(read, RangeResponse.encode(response)) === 0);

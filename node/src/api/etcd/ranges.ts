@@ -1,5 +1,4 @@
 /** Range and RangeStream: sorted, filtered and of any length, read in pages of one revision. */
-
 import {
   type KeyValue,
   RangeRequest_SortOrder as Order,
@@ -9,12 +8,14 @@ import {
   type ResponseHeader,
   RangeRequest_SortTarget as Target,
 } from "@kvcluster/protocol/etcd";
+import { LRUCache } from "lru-cache";
 import type {
   Consistency,
   KeyOfRange,
   KeyRange,
   Position,
   RangePage,
+  Service,
   TaskQueue,
 } from "../../service/index.ts";
 import {
@@ -29,8 +30,50 @@ import {
   streaming,
   unary,
 } from "../rpc/index.ts";
-import { countsOf } from "./counts.ts";
 import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
+
+/** Lists that clients read at the same time. */
+const LISTS_MAX = 1000;
+
+interface Rest {
+  readonly revision: number;
+  readonly start: Uint8Array;
+  readonly end: Uint8Array;
+}
+
+function nameOf({ revision, start, end }: Rest): string {
+  const [from, to] = [start, end].map((key) => Buffer.from(key).toString("base64"));
+  return `${revision} ${from} ${to}`;
+}
+
+/**
+ * Caches how many keys follow a page. Clients read long lists page by page, and each response has
+ * the number of all remaining keys. Counting them each time would take longer than the list.
+ */
+class Counts {
+  readonly #known = new LRUCache<string, number>({ max: LISTS_MAX });
+
+  /** Returns undefined if the previous page wasn't read recently. */
+  find(rest: Rest): number | undefined {
+    return this.#known.get(nameOf(rest));
+  }
+
+  keep(rest: Rest, keys: number): void {
+    this.#known.set(nameOf(rest), keys);
+  }
+}
+
+const byService = new WeakMap<Service, Counts>();
+
+/** The counts of one store, shared by all transports. */
+function countsOf(service: Service): Counts {
+  let counts = byService.get(service);
+  if (counts === undefined) {
+    counts = new Counts();
+    byService.set(service, counts);
+  }
+  return counts;
+}
 
 /** What a key takes in memory beside its bytes. */
 const KEY_OVERHEAD_BYTES = 256;
@@ -271,8 +314,8 @@ async function collect(request: RangeRequest, reading: Reading, call: Call): Pro
 }
 
 /**
- * Clients watch from the header's revision on, so it's the one that was read. Who reads an earlier
- * one gets the store's.
+ * Clients watch from the header's revision on, so it's the one that was read. A read of an
+ * earlier revision reports the store's.
  * @param before where the node was when it began to read
  */
 function headerOf(before: Position, { revision }: RangeRequest, read: number): ResponseHeader {
@@ -333,16 +376,16 @@ export async function respondToRange(request: RangeRequest, call: Call): Promise
 }
 
 /** A few milliseconds' work. */
-const KEYS_PER_TURN = 2_000;
+const KEYS_PER_TASK = 2_000;
 
 /** Encoded messages that follow each other are one, with the lists of all. */
-export async function encodeRange(response: RangeResponse, turns: TaskQueue): Promise<Uint8Array> {
+export async function encodeRange(response: RangeResponse, queue: TaskQueue): Promise<Uint8Array> {
   const { kvs, ...about } = response;
-  if (kvs.length <= KEYS_PER_TURN) return RangeResponse.encode(response);
+  if (kvs.length <= KEYS_PER_TASK) return RangeResponse.encode(response);
   const pieces = [RangeResponse.encode({ ...about, kvs: [] })];
-  for (let at = 0; at < kvs.length; at += KEYS_PER_TURN) {
-    const part = { ...nothing, header: undefined, kvs: kvs.slice(at, at + KEYS_PER_TURN) };
-    pieces.push(await turns.run(() => RangeResponse.encode(part)));
+  for (let at = 0; at < kvs.length; at += KEYS_PER_TASK) {
+    const part = { ...nothing, header: undefined, kvs: kvs.slice(at, at + KEYS_PER_TASK) };
+    pieces.push(await queue.run(() => RangeResponse.encode(part)));
   }
   return Buffer.concat(pieces);
 }

@@ -1,4 +1,4 @@
-/** What each operation of a transaction sees and answers. */
+/** What each operation of a transaction sees and returns. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -94,7 +94,7 @@ test("a put keeps a value that its node had not seen when it proposed", async ()
   assert.equal(memory.proposals, 2);
 });
 
-test("a transaction needs only the leases of the branch that is carried out", async () => {
+test("a transaction needs only the leases of the branch that is executed", async () => {
   await using etcd = await makeEtcd();
   await transact(etcd, { success: [put("a", "1")] });
   const success = [put("a", "2", { lease: 9n })];

@@ -165,7 +165,8 @@ function toResponse(
       return { response: { $case: "responseDeleteRange", value } };
     }
     case "range": {
-      if (request?.$case !== "requestRange") throw new Error("a range answers another request");
+      if (request?.$case !== "requestRange")
+        throw new Error("the result of a range doesn't match its request");
       const value = { header, ...arrangeLazily(result.keys, request.value) };
       return { response: { $case: "responseRange", value } };
     }

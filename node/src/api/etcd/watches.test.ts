@@ -23,7 +23,7 @@ function watch(etcd: TestEtcd) {
   return etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
 }
 
-test("a client that asks for nothing more still hears of what it watches", async () => {
+test("a client that has closed its side of the stream still gets its events", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd).send(watchOf("a", "")).end();
   assert.equal((await call.next())?.created, true);
@@ -102,7 +102,7 @@ test("a watch that is canceled between the parts of a revision gets the rest", a
   assert.deepEqual(seen, ["1 2 true", "1 1 false", "0 1 false"]);
 });
 
-test("a watch that begins later hears of no progress before", async () => {
+test("a watch that begins later gets no earlier progress notification", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
   await call.send(watchOf("a", "", { startRevision: 100n })).next();

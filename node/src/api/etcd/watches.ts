@@ -1,35 +1,52 @@
-/** Watch: any number of watches on one stream. */
+/**
+ * etcd's Watch service: any number of watches on one stream. This file maps requests to watches and
+ * encodes the responses. service/watch/stream.ts decides what is sent, and when.
+ */
 
 import {
   type Event,
+  Event_EventType as EventType,
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
   WatchRequest,
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
-import { toRevision } from "../../kv/index.ts";
-import { ApiError, type Change, type Watch } from "../../service/index.ts";
-import { type Call, callerOf, type Method, streaming, toGrpcError } from "../rpc/index.ts";
-import { addEvent } from "./events.ts";
-import { fromRevision, isEmpty, toHeader, toRange } from "./keys.ts";
-import { sendLongRevision } from "./long-revision.ts";
+import { LRUCache } from "lru-cache";
+import {
+  ApiError,
+  type Change,
+  type Position,
+  type Watch,
+  type WatchEncoder,
+  type WatchStream,
+} from "../../service/index.ts";
+import {
+  type Call,
+  callerOf,
+  hasLeft,
+  type Methods,
+  streaming,
+  toGrpcError,
+} from "../rpc/index.ts";
+import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
 
-/** A quiet watch that wants to know how far it is learns it so often. */
-const PROGRESS_MS = 5_000;
-/** How long a question for the progress of all watches waits for them. */
-const ALL_TOLD_MS = 1_000;
-/** Events are sent together up to this size; a single revision may be longer. */
+/** Events share a response up to this size. A single revision may be longer. */
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 /** A longer revision isn't kept in memory as a whole. */
 const REVISION_BYTES_MAX = 4 * 1024 * 1024;
-/** Events above this size need room while their client doesn't read. */
-const SMALL_BYTES_MAX = 8_192;
-/** Of watches that were never opened. */
+/** A longer response counts against the memory budget until its client has read it. */
+const UNRESERVED_BYTES_MAX = 8_192;
+/** No gRPC client reads longer messages. */
+const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
+/** The ID in the response to a rejected create request. */
 const NO_WATCH = -1n;
-/** Of all watches of a stream. */
+/** The ID in the response to a progress request. */
 const ALL_WATCHES = -1n;
 
-/** They concern one watch. Any other error ends the stream, and its client goes elsewhere. */
+const CACHED_EVENTS_MAX = 256;
+const CACHED_EVENT_BYTES_MAX = 4_096;
+
+/** Errors that cancel one watch. Any other one ends the stream, and its client changes nodes. */
 const endsWatch: ReadonlySet<string> = new Set([
   "REVISION_COMPACTED",
   "FORBIDDEN",
@@ -44,8 +61,6 @@ const endsWatch: ReadonlySet<string> = new Set([
 /** Another node can open the watch. Clients only try there if the whole stream ends. */
 const endsStream: ReadonlySet<string> = new Set(["SHUTTING_DOWN", "STALENESS_EXCEEDED"]);
 
-type Send = (response: WatchResponse) => Promise<void>;
-
 const blank = {
   created: false,
   canceled: false,
@@ -54,6 +69,45 @@ const blank = {
   fragment: false,
   events: [],
 } as const;
+const emptyResponse = WatchResponse.decode(new Uint8Array(0));
+
+/** A small event is read and decrypted once for all of its watches. */
+const cacheWithPrevious = new LRUCache<Change, Promise<Event>>({ max: CACHED_EVENTS_MAX });
+const cacheWithoutPrevious = new LRUCache<Change, Promise<Event>>({ max: CACHED_EVENTS_MAX });
+
+async function toEvent(change: Change, withPrevious: boolean): Promise<Event> {
+  const [current, previous] = [
+    await change.current(),
+    withPrevious ? await change.previous() : null,
+  ];
+  const prevKv = previous === null ? undefined : toKeyValue(previous);
+  if (current !== null) return { type: EventType.PUT, kv: toKeyValue(current), prevKv };
+  const { key, revision } = change;
+  const none = { createRevision: 0n, version: 0n, value: new Uint8Array(0), lease: 0n };
+  const kv = { ...none, key, modRevision: BigInt(revision) };
+  return { type: EventType.DELETE, kv, prevKv };
+}
+
+function bytesOf({ kv, prevKv }: Event): number {
+  return (kv?.key.length ?? 0) * 2 + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
+}
+
+/** See `WatchEncoder.addEvent`. */
+async function addEvent(events: Event[], change: Change, withPrevious: boolean): Promise<number> {
+  const cache = withPrevious ? cacheWithPrevious : cacheWithoutPrevious;
+  const reading = cache.get(change) ?? toEvent(change, withPrevious);
+  cache.set(change, reading);
+  try {
+    const event = await reading;
+    const bytes = bytesOf(event);
+    if (bytes > CACHED_EVENT_BYTES_MAX) cache.delete(change);
+    events.push(event);
+    return bytes;
+  } catch (error) {
+    cache.delete(change);
+    throw error;
+  }
+}
 
 function onlyOf(filters: readonly Filter[]): Change["type"] | "none" | null {
   const [noPuts, noDeletes] = [filters.includes(Filter.NOPUT), filters.includes(Filter.NODELETE)];
@@ -62,79 +116,63 @@ function onlyOf(filters: readonly Filter[]): Change["type"] | "none" | null {
   return noDeletes ? "put" : null;
 }
 
-type Wishes = Pick<WatchCreateRequest, "prevKv" | "fragment" | "progressNotify">;
+type Send = (response: WatchResponse) => Promise<void>;
 
-interface Receiver extends Wishes {
-  readonly id: bigint;
-  /** Its client hasn't canceled it. */
-  readonly isOpen: () => boolean;
-}
-
-class WatchStream {
+/** One call of Watch. */
+class WatchCall {
   readonly #send: Send;
   readonly #call: Call;
+  readonly #stream: WatchStream;
   readonly #watches = new Map<bigint, Watch>();
   /** One for each watch, until it has ended. */
-  readonly #running = new Set<Promise<void>>();
+  readonly #deliveries = new Set<Promise<void>>();
+  readonly #failure = Promise.withResolvers<never>();
   #nextId = 0n;
-  #isClosed = false;
-  /** A part of a revision is sent. Any other response now would make clients lose events. */
-  #isInRevision = false;
-  /** For the progress of all watches, without a response yet. */
-  #questions = 0;
-  #sending: Promise<void> = Promise.resolve();
-  /** The highest revision that a header had: none may have a lower one after it. */
-  #headed = 0;
-  #fail: (error: unknown) => void = () => undefined;
-  /** Rejects when the stream can't go on. */
-  readonly failed: Promise<never> = new Promise((_, reject) => {
-    this.#fail = reject;
-  });
 
   constructor(send: Send, call: Call) {
     this.#send = send;
     this.#call = call;
-    this.failed.catch(() => undefined);
+    this.#stream = call.service.watches.stream({
+      connection: call.client,
+      owner: call.owner,
+      authenticate: () => callerOf(call),
+      reauthenticateMs: 0,
+    });
   }
 
-  async take({ requestUnion }: WatchRequest): Promise<void> {
+  async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
+    try {
+      await Promise.race([this.#handleAll(requests), this.#failure.promise]);
+    } finally {
+      this.#stream.close();
+    }
+  }
+
+  async #handleAll(requests: AsyncIterable<WatchRequest>): Promise<void> {
+    for await (const request of requests) await this.#handle(request);
+    // As with etcd, a client that has closed its side of the stream still gets its events.
+    await Promise.race([Promise.all(this.#deliveries), this.#call.client.whenClosed()]);
+  }
+
+  async #handle({ requestUnion }: WatchRequest): Promise<void> {
     switch (requestUnion?.$case) {
       case "createRequest":
         return await this.#create(requestUnion.value);
-      case "cancelRequest": {
-        const { watchId } = requestUnion.value;
-        if (this.#end(watchId)) await this.#cancel(watchId, {});
-        return;
-      }
+      case "cancelRequest":
+        return await this.#cancel(requestUnion.value.watchId, {});
       case "progressRequest":
-        this.#questions += 1;
-        // The next request needn't wait for it.
-        if (this.#questions === 1) {
-          this.#respondToQuestions().catch((error: unknown) => this.#fail(error));
-        }
+        // The next request doesn't wait for the response.
+        this.#stream
+          .requestProgress((revision) => this.#send(this.#responseOf(ALL_WATCHES, revision)))
+          .catch(this.#failure.reject);
         return;
       case undefined:
         return;
     }
   }
 
-  /** Resolves when no watch is open any more, or the client has left. */
-  async ended(): Promise<void> {
-    await Promise.race([Promise.all(this.#running), this.#call.client.whenClosed()]);
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    for (const id of [...this.#watches.keys()]) this.#end(id);
-  }
-
-  #end(id: bigint): boolean {
-    this.#watches.get(id)?.close();
-    return this.#watches.delete(id);
-  }
-
   async #create(request: WatchCreateRequest): Promise<void> {
-    const { key, rangeEnd, startRevision, watchId, prevKv, fragment, progressNotify } = request;
+    const { key, rangeEnd, startRevision, watchId } = request;
     const start = key.length === 0 ? new Uint8Array(1) : key;
     const range = toRange(start, rangeEnd);
     if (isEmpty(range)) return await this.#reject("mvcc: watcher range is empty");
@@ -152,39 +190,18 @@ class WatchStream {
         from: startRevision > 0n ? fromRevision(startRevision) : null,
         only: only === "none" ? null : only,
       });
-      // The stream may have failed meanwhile, and nobody else would end this watch.
-      if (this.#isClosed) {
-        watch.close();
-        return;
-      }
       const id = watchId === 0n ? this.#newId() : watchId;
+      const encoder = this.#encoderOf(id, watch, request);
       this.#watches.set(id, watch);
-      await this.#inTurn(() => this.#tellCreated(id, watch));
-      const running: Promise<void> = this.#run(id, watch, { prevKv, fragment, progressNotify })
-        .catch((error: unknown) => this.#fail(error))
-        .finally(() => this.#running.delete(running));
-      this.#running.add(running);
+      await this.#stream.add(watch, encoder);
+      const delivery: Promise<void> = this.#deliver(id, watch, encoder)
+        .catch(this.#failure.reject)
+        .finally(() => this.#deliveries.delete(delivery));
+      this.#deliveries.add(delivery);
     } catch (error) {
       if (!(error instanceof ApiError && !endsStream.has(error.code))) throw error;
       await this.#reject(toGrpcError(error, false).message);
     }
-  }
-
-  async #tellCreated(id: bigint, watch: Watch): Promise<void> {
-    const { revision } = this.#call.service.gate.positionFor(callerOf(this.#call));
-    const isNew = watch.request.from === null;
-    // If its client connects again before the first change, it goes on after this header.
-    if (isNew) watch.from = toRevision(Math.max(watch.from, this.#headed + 1));
-    await this.#tell(id, isNew ? watch.from - 1 : revision, { created: true });
-  }
-
-  /** Answers a request for a watch that can't be. */
-  #reject(cancelReason: string): Promise<void> {
-    return this.#cancel(NO_WATCH, { created: true, cancelReason });
-  }
-
-  #cancel(id: bigint, more: Partial<WatchResponse>): Promise<void> {
-    return this.#inTurn(() => this.#tell(id, this.#headed, { canceled: true, ...more }));
   }
 
   #newId(): bigint {
@@ -194,22 +211,14 @@ class WatchStream {
     return id;
   }
 
-  async #run(id: bigint, watch: Watch, request: Wishes): Promise<void> {
-    const { client } = this.#call;
+  async #deliver(id: bigint, watch: Watch, encoder: WatchEncoder<Event>): Promise<void> {
     try {
-      while (this.#watches.get(id) === watch && !client.destroyed) {
-        const caller = { ...callerOf(this.#call), deadlineMs: PROGRESS_MS };
-        const { changes, revision } = await watch.next(caller);
-        if (this.#watches.get(id) !== watch) return;
-        if (changes.length > 0) {
-          const isOpen = () => this.#watches.get(id) === watch && !client.destroyed;
-          await this.#inTurn(() => this.#sendChanges({ id, isOpen, ...request }, changes));
-        } else await this.#tellQuiet(id, revision, request);
-      }
+      await this.#stream.deliver(watch, encoder);
     } catch (error) {
-      if (client.destroyed) return;
+      if (this.#call.client.destroyed) return;
       if (!(error instanceof ApiError && endsWatch.has(error.code))) throw error;
-      this.#end(id);
+      // The client has canceled it, and another watch may have its ID.
+      if (watch.isClosed) return;
       const isCompacted = error.code === "REVISION_COMPACTED";
       await this.#cancel(id, {
         compactRevision: isCompacted ? BigInt(error.extras.revision ?? 0) : 0n,
@@ -218,155 +227,110 @@ class WatchStream {
     }
   }
 
-  /** Nothing has happened for a while. */
-  async #tellQuiet(id: bigint, upTo: number, request: Wishes): Promise<void> {
-    const { revision } = this.#call.service.gate.positionFor(callerOf(this.#call));
-    // A watch may begin later than what there is: other watches would take that for their own.
-    if (!request.progressNotify || upTo < this.#headed || upTo > revision) return;
-    if (!this.#isInRevision) await this.#tell(id, upTo, {});
+  /** Like etcd, it ignores an unknown ID. */
+  async #cancel(id: bigint, fields: Partial<WatchResponse>): Promise<void> {
+    const watch = this.#watches.get(id);
+    if (watch === undefined) return;
+    this.#watches.delete(id);
+    this.#stream.remove(watch);
+    await this.#sendCanceled(id, fields);
+  }
+
+  #reject(cancelReason: string): Promise<void> {
+    return this.#sendCanceled(NO_WATCH, { created: true, cancelReason });
+  }
+
+  #sendCanceled(id: bigint, fields: Partial<WatchResponse>): Promise<void> {
+    return this.#stream.inOrder(() =>
+      this.#send({ ...this.#responseOf(id, 0), canceled: true, ...fields }),
+    );
+  }
+
+  #encoderOf(
+    id: bigint,
+    watch: Watch,
+    { prevKv, fragment, progressNotify }: WatchCreateRequest,
+  ): WatchEncoder<Event> {
+    const sendLong = (changes: readonly Change[], revision: number): Promise<void> =>
+      this.#sendLong(this.#responseOf(id, revision), changes, prevKv);
+    return {
+      batchBytes: RESPONSE_BYTES_MAX,
+      unreservedBytesMax: UNRESERVED_BYTES_MAX,
+      wholeRevisions: fragment ? null : { bytesMax: REVISION_BYTES_MAX, sendLong },
+      addEvent: (events, change) => addEvent(events, change, prevKv),
+      sendCreated: () => {
+        const revision = watch.request.from === null ? watch.from - 1 : this.#position().revision;
+        return this.#send({ ...this.#responseOf(id, revision), created: true });
+      },
+      sendEvents: ({ events, revision, isPartial }) =>
+        this.#send({ ...this.#responseOf(id, revision), events, fragment: isPartial }),
+      sendProgress: (revision) => {
+        // A watch may start at a future revision, which the others' headers would then report.
+        if (revision > this.#position().revision || !progressNotify) return undefined;
+        return this.#send(this.#responseOf(id, revision));
+      },
+    };
   }
 
   /**
-   * One watch at a time: while the client doesn't read, the others needn't have anything in memory.
-   * The beginning and the end of watches wait as well: between the parts of a revision, they would
-   * make clients forget the parts before.
+   * Sends a revision that doesn't fit in memory as one response. If it were split, a client that
+   * reconnects between the parts would resume at the next revision and miss the rest.
+   *
+   * A message begins with its length, so every event is read twice: to measure it and to send it.
+   * Protobuf merges concatenated messages into one that has the events of all.
+   * @param head the response without its events
    */
-  #inTurn(task: () => Promise<void>): Promise<void> {
-    const done = this.#sending.then(task);
-    this.#sending = done.catch(() => undefined);
-    return done;
-  }
-
-  /** Whole revisions, unless the client takes them in parts. */
-  async #sendChanges(receiver: Receiver, changes: readonly Change[]): Promise<void> {
-    const { id, isOpen, fragment } = receiver;
+  async #sendLong(head: WatchResponse, changes: readonly Change[], prevKv: boolean): Promise<void> {
     const { client, service } = this.#call;
-    const goesOn = (): boolean => isOpen() || (this.#isInRevision && !client.destroyed);
+    const encode = async (change: Change): Promise<Uint8Array> => {
+      if (client.destroyed) throw hasLeft();
+      const events: Event[] = [];
+      await addEvent(events, change, prevKv);
+      return await service.scheduler.sends.run(() =>
+        WatchResponse.encode({ ...emptyResponse, events }),
+      );
+    };
+    const first = WatchResponse.encode(head);
+    const measured: { readonly change: Change; readonly bytes: number }[] = [];
+    let total = first.length;
+    for (const change of changes) {
+      const bytes = (await encode(change)).length;
+      measured.push({ change, bytes });
+      total += bytes;
+      if (total <= MESSAGE_BYTES_MAX) continue;
+      const why = `revision ${change.revision} has over 2 GiB of events: watch it with fragments`;
+      throw new ApiError("RANGE_TOO_LARGE", why);
+    }
+    client.beginMessage(total);
     try {
-      for (let first = 0; first < changes.length && goesOn(); ) {
-        const events = await this.#collect(receiver, changes, first);
-        const revision = changes[first + events.length - 1]?.revision ?? 0;
-        const isSplit = changes[first + events.length]?.revision === revision;
-        if (isSplit && !fragment) {
-          const end = changes.findLastIndex((one) => one.revision === revision) + 1;
-          events.length = 0;
-          service.watchBuffers.release(client);
-          await this.#sendLong(receiver, changes.slice(first, end), revision);
-          first = end;
-          continue;
-        }
-        // Thousands of streams must not delay heartbeats. Another watch may have the ID by then.
-        await service.scheduler.sends.run(() => {
-          if (!goesOn()) return undefined;
-          const response = { ...this.#responseOf(id, revision), events, fragment: isSplit };
-          this.#isInRevision = isSplit;
-          return this.#send(response);
+      await client.write(first);
+      for (const { change, bytes } of measured) {
+        await this.#stream.sendPart(bytes, async () => {
+          const part = await encode(change);
+          if (part.length !== bytes) throw new Error("a compaction has removed a previous value");
+          await client.write(part);
         });
-        service.watchBuffers.release(client);
-        first += events.length;
       }
-    } finally {
-      // After a failure. The client discards the parts, and watches again from that revision.
-      if (this.#isInRevision) client.destroy();
-      service.watchBuffers.release(client);
+    } catch (error) {
+      // The client discards half a message, and resumes at the same revision.
+      client.destroy();
+      throw error;
     }
   }
 
-  /** Reads the events of one response, from `first` on, and takes room for them. */
-  async #collect(
-    { prevKv, fragment }: Receiver,
-    changes: readonly Change[],
-    first: number,
-  ): Promise<Event[]> {
-    const { client, owner, service } = this.#call;
-    let events: Event[] = [];
-    let bytes = 0;
-    for (let at = first, change = changes[at]; change !== undefined; change = changes[at]) {
-      bytes += await addEvent(events, change, prevKv);
-      at += 1;
-      if (!this.#hold(bytes)) {
-        // Nothing is kept meanwhile: it's read again.
-        events = [];
-        await service.watchBuffers.reserve(client, owner, bytes);
-        for (const one of changes.slice(first, at)) await addEvent(events, one, prevKv);
-      }
-      const canEnd = fragment || changes[at]?.revision !== change.revision;
-      if (bytes >= (canEnd ? RESPONSE_BYTES_MAX : REVISION_BYTES_MAX)) break;
-    }
-    return events;
+  #position(): Position {
+    return this.#call.service.gate.positionFor(callerOf(this.#call));
   }
 
-  async #sendLong(to: Receiver, changes: readonly Change[], revision: number): Promise<void> {
-    if (!to.isOpen()) return;
-    const head = this.#responseOf(to.id, revision);
-    this.#isInRevision = true;
-    try {
-      await sendLongRevision({ head, changes, prevKv: to.prevKv }, this.#call);
-    } finally {
-      this.#isInRevision = false;
-    }
-  }
-
-  /** Clients that don't read must not fill the memory. @returns whether there's room now */
-  #hold(bytes: number): boolean {
-    if (bytes <= SMALL_BYTES_MAX) return true;
-    const { client, owner, service } = this.#call;
-    return service.watchBuffers.tryReserve(client, owner, bytes);
-  }
-
-  /** One response is for all who asked before: a client that doesn't read gets no pile of them. */
-  async #respondToQuestions(): Promise<void> {
-    while (this.#questions > 0) {
-      const responded = this.#questions;
-      await this.#respondToProgress();
-      this.#questions -= responded;
-    }
-  }
-
-  /** Everything up to the cluster's revision was sent, once every watch waits for a later one. */
-  async #respondToProgress(): Promise<void> {
-    const { revision } = await this.#call.service.gate.newestPositionFor(callerOf(this.#call));
-    const endsAt = performance.now() + ALL_TOLD_MS;
-    while (performance.now() < endsAt && !this.#call.client.destroyed) {
-      const watches = [...this.#watches.values()];
-      const wanted = Math.max(revision, this.#headed);
-      // Clients that connect again go on after it, also with watches that were to begin later.
-      if (watches.some(({ request }) => (request.from ?? 0) > wanted + 1)) return;
-      if (!this.#isInRevision && watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
-        await this.#tell(ALL_WATCHES, wanted, {});
-        return;
-      }
-      await new Promise((resolve) => setTimeout(resolve, 1));
-    }
-    // Its client asks again.
-  }
-
-  async #tell(id: bigint, revision: number, more: Partial<WatchResponse>): Promise<void> {
-    await this.#send({ ...this.#responseOf(id, revision), ...more });
-  }
-
+  /** The header's revision never decreases within a stream. */
   #responseOf(watchId: bigint, revision: number): WatchResponse {
-    this.#headed = Math.max(this.#headed, revision);
-    const position = this.#call.service.gate.positionFor(callerOf(this.#call));
-    return { ...blank, header: toHeader({ ...position, revision: this.#headed }), watchId };
+    const reported = this.#stream.report(revision);
+    return { ...blank, header: toHeader({ ...this.#position(), revision: reported }), watchId };
   }
 }
 
-export const watchMethods: Readonly<Record<string, Method>> = {
-  "/etcdserverpb.Watch/Watch": streaming(
-    [WatchRequest, WatchResponse],
-    async (requests, send, call) => {
-      const stream = new WatchStream(send, call);
-      const taking = (async () => {
-        for await (const request of requests) await stream.take(request);
-        // As with etcd, a client that asks for nothing more still hears of what it watches.
-        await stream.ended();
-      })();
-      try {
-        await Promise.race([taking, stream.failed]);
-      } finally {
-        stream.close();
-      }
-    },
+export const watchMethods: Methods = {
+  "/etcdserverpb.Watch/Watch": streaming([WatchRequest, WatchResponse], (requests, send, call) =>
+    new WatchCall(send, call).serve(requests),
   ),
 };

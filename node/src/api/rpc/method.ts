@@ -1,4 +1,4 @@
-/** What a procedure of the API is: it reads messages, calls the service and sends messages. */
+/** An RPC method, which reads messages, calls the service and sends messages, and its call. */
 import type { Message } from "@kvcluster/protocol/etcd";
 import type { Signature } from "@kvcluster/protocol/etcd-reflection";
 import type { LimitsConfig } from "../../config/index.ts";
@@ -33,9 +33,9 @@ export interface Call {
   /** Checks the client's token again: a stream may outlast it. @throws ApiError */
   identify(): Identity;
   readonly peer: Caller["peer"];
-  /** The client wants to hear of it when there's no leader. */
+  /** The client sent `hasleader` (etcd's `WithRequireLeader`). */
   readonly needsLeader: boolean;
-  /** Of one request. */
+  /** The timeout of each request of the call. */
   readonly deadlineMs: number;
   readonly client: Client;
   /** The client that the memory of this call is charged to. */
@@ -45,7 +45,7 @@ export interface Call {
   release(bytes: number): void;
 }
 
-/** The requests and answers of a call. The methods know no more of the transport. */
+/** The requests and responses of a call. The methods know no more of the transport. */
 export interface Messages {
   /** Resolves with null after the last request. One read at a time. */
   read(): Promise<Uint8Array | null>;
@@ -53,12 +53,13 @@ export interface Messages {
   send(message: Uint8Array): Promise<void> | undefined;
 }
 
+/** A method with its codecs, and what a transport must know to serve it. */
 export interface Method extends Signature {
   /** The call changes something: if it fails unexpectedly, its outcome is unknown. */
   readonly mutates: boolean;
-  /** Anybody may call it. */
+  /** It needs no credentials. */
   readonly isPublic: boolean;
-  /** Its requests and answers may go on for as long as the client likes. */
+  /** Its requests and responses may go on for as long as the client likes. */
   readonly isStream: boolean;
   readonly serve: (messages: Messages, call: Call) => Promise<void>;
 }
@@ -79,6 +80,7 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
   }
 }
 
+/** Authenticates the client again, for one request to the service. @throws ApiError */
 export function callerOf(call: Call): Caller {
   return {
     identity: call.identify(),
@@ -87,10 +89,10 @@ export function callerOf(call: Call): Caller {
   };
 }
 
-/** Answers up to this are bounded by the number of calls alone. */
+/** Responses up to this size are bounded by the number of calls alone. */
 const SMALL_BYTES = 8_192;
 
-/** Until its client has read it. @throws ApiError when there's no room for it */
+/** Until its client has read it. @throws ApiError if the memory budget is exhausted */
 function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
   if (length <= SMALL_BYTES) return;
   try {
@@ -102,16 +104,16 @@ function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): voi
   }
 }
 
-interface UnaryOptions<Answer> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
+interface UnaryOptions<Response> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
   /** For responses that would take too long in one turn of the event loop. */
-  readonly encode: (response: Answer, call: Call) => Promise<Uint8Array>;
+  readonly encode: (response: Response, call: Call) => Promise<Uint8Array>;
 }
 
-/** One request, one response. */
-export function unary<Request, Answer>(
-  codecs: readonly [Message<Request>, Message<Answer>],
-  respond: (request: Request, call: Call) => Promise<Answer> | Answer,
-  { encode, ...options }: Partial<UnaryOptions<Answer>> = {},
+/** Defines a method with one request and one response. */
+export function unary<Request, Response>(
+  codecs: readonly [Message<Request>, Message<Response>],
+  respond: (request: Request, call: Call) => Promise<Response> | Response,
+  { encode, ...options }: Partial<UnaryOptions<Response>> = {},
 ): Method {
   return {
     mutates: false,
@@ -134,12 +136,12 @@ export function unary<Request, Answer>(
   };
 }
 
-/** Any number of requests and answers. */
-export function streaming<Request, Answer>(
-  codecs: readonly [Message<Request>, Message<Answer>],
+/** Defines a method with any number of requests and responses. */
+export function streaming<Request, Response>(
+  codecs: readonly [Message<Request>, Message<Response>],
   serve: (
     requests: AsyncIterable<Request>,
-    send: (response: Answer) => Promise<void>,
+    send: (response: Response) => Promise<void>,
     call: Call,
   ) => Promise<void>,
   options: Partial<Pick<Method, "isStream" | "streams">> = {},
@@ -165,7 +167,7 @@ async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call):
     const bytes = await messages.read();
     if (bytes === null) return;
     // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
-    // In turns, because one read from a socket can hold thousands of messages.
+    // Through the scheduler, because one read from a socket can hold thousands of messages.
     yield await call.service.scheduler.streamRequests.run(() =>
       decode(codec, new Uint8Array(bytes)),
     );

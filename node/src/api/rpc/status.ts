@@ -5,7 +5,7 @@
 import type { ErrorCode } from "@kvcluster/protocol";
 import { type ApiError, toApiError } from "../../service/index.ts";
 
-/** Those of gRPC. */
+/** gRPC's status codes (https://grpc.io/docs/guides/status-codes/). */
 export const statusCodes = {
   ok: 0,
   canceled: 1,
@@ -67,6 +67,7 @@ type Named =
   | "memberNotFound"
   | "noLeader";
 
+/** The status and text of errors that methods raise themselves (etcd's rpctypes/error.go). */
 export const etcdErrors: Readonly<Record<Named, Row>> = {
   emptyKey: [invalidArgument, "etcdserver: key is not provided"],
   keyNotFound: [invalidArgument, "etcdserver: key not found"],
@@ -117,11 +118,12 @@ const ownStatuses: Partial<Record<ErrorCode, number>> = {
   STALENESS_EXCEEDED: unavailable,
 };
 
-/** Nobody hears of it, but it ends the work for that client. */
+/** Stops the work for a client that has disconnected. It's never sent. */
 export function hasLeft(): GrpcError {
   return new GrpcError(statusCodes.canceled, "the client has left");
 }
 
+/** Creates the error for a row of `etcdErrors`. */
 export function etcdError([status, text]: Row): GrpcError {
   return new GrpcError(status, text);
 }

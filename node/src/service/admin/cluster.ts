@@ -26,7 +26,7 @@ import {
 import { type Identity as NodeIdentity, ReplicaError } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
-import type { Watches } from "../watch/watches.ts";
+import type { Watches } from "../watch/hub.ts";
 import {
   type MemberQueries,
   noParameters,

@@ -23,7 +23,8 @@ import type { TransactionResult, Transactions } from "../kv/transactions.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import { toApiError } from "../to-api-error.ts";
 import type { Change } from "../watch/changes.ts";
-import type { Watches, WatchRequest } from "../watch/watches.ts";
+import type { Watches } from "../watch/hub.ts";
+import type { WatchRequest } from "../watch/watch.ts";
 
 export interface LocksPorts {
   readonly keys: Keys;

@@ -1,21 +1,20 @@
-/** Changes as watchers see them. Values are read and decrypted when the first one asks. */
+/** The events of a watch. Their values are read and decrypted only when an encoder needs them. */
 import { type EventPosition, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
-import type { EventsResult, StateReader } from "../../replica/index.ts";
+import type { EventsResult } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/keys.ts";
-import type { TaskQueue } from "../limits/scheduler.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
-/** Consecutive revisions. */
+/** All changes of the revisions `from` to `upTo`, inclusive. */
 export interface Changes {
   readonly from: Revision;
   readonly upTo: Revision;
   readonly list: readonly Change[];
 }
 
-export interface ChangePorts {
-  readonly reader: StateReader;
-  readonly turns: TaskQueue;
+interface ChangePorts {
+  readonly replica: Pick<ReplicaPort, "events" | "getAt">;
   readonly sealer: Sealer;
 }
 
@@ -34,6 +33,7 @@ export function compacted(revision: Revision): ApiError {
   });
 }
 
+/** A put or delete of one key. All watches that match it share the object. */
 export class Change {
   readonly type: "put" | "delete";
   readonly key: Uint8Array;
@@ -62,8 +62,7 @@ export class Change {
     if (this.type === "delete") return null;
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
-    const { reader, turns } = this.#ports;
-    const rest = await turns.run(() => reader.events(this.revision, 0, "retained"));
+    const rest = await this.#ports.replica.events(this.revision, 0);
     if (rest.type === "compacted") throw compacted(rest.revision);
     throw new Error(`revision ${this.revision} of a change is compacted, and its events aren't`);
   }
@@ -83,9 +82,9 @@ export class Change {
   }
 
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
-    const { reader, turns, sealer } = this.#ports;
+    const { replica, sealer } = this.#ports;
     const { key } = this;
-    const result = await turns.run(() => reader.getAt(key, revision, "retained"));
+    const result = await replica.getAt(key, revision, "retained");
     if (result.type === "failed") return "compacted";
     if (result.type === "absent") return null;
     const { record } = result;

@@ -1,5 +1,5 @@
 /**
- * Tells streams when this node has lost touch with its cluster. An open connection proves nothing:
+ * Detects that this node has lost contact with its cluster. An open connection proves nothing:
  * the node may be cut off, or too slow to apply the log. The measure is the age of its data, which
  * the periodic read barriers of the health check keep low (replica/data-age.ts).
  */
@@ -29,12 +29,17 @@ export class Freshness {
     return this.#node.replica()?.status().raft.leader === null;
   }
 
+  /** False until this node has caught up with its cluster once since it started. */
+  get isKnown(): boolean {
+    return (this.#node.replica()?.stalenessMs() ?? null) !== null;
+  }
+
   /** Why this node can't serve streams now: STALENESS_EXCEEDED. null: it can. */
   problem(): ApiError | null {
     const ageMs = this.#node.replica()?.stalenessMs() ?? 0;
     if (ageMs <= this.#ageMsMax) return null;
     const why = `this node hasn't caught up with its cluster for ${Math.round(ageMs)} ms`;
-    return new ApiError("STALENESS_EXCEEDED", `${why}; continue at another node`);
+    return new ApiError("STALENESS_EXCEEDED", `${why}. Reconnect to another node`);
   }
 
   /** Calls `onStale` repeatedly while there is a problem, until the returned function is called. */

@@ -1,10 +1,9 @@
-/** Open watches in few lines: by client and keys, the furthest behind first. Pure. */
+/** Summarizes the open watches for administrators: grouped by client and keys, slowest first. */
 import { prefixEnd, WATCH_GROUPS_MAX, type WatchGroup } from "@kvcluster/protocol";
 import type { Identity, KeyRange } from "../authorization.ts";
 import { keyToJson } from "../kv/json-key.ts";
 import { toOrder } from "./changes.ts";
 
-/** What is told of a watch. */
 interface OpenWatch {
   readonly request: { readonly range: KeyRange };
   /** The first revision that its client has yet to get. */
@@ -13,8 +12,8 @@ interface OpenWatch {
   readonly waitsFrom: number | null;
 }
 
-/** What is told of all groups together: members take no longer answers of each other. */
-const TOLD_BYTES_MAX = 512 * 1024;
+/** Total size of the groups. It must fit in the response to a query between members. */
+const REPORT_BYTES_MAX = 512 * 1024;
 
 function describeKeys({ start, end }: KeyRange): Pick<WatchGroup, "keys" | "start" | "end"> {
   const key = keyToJson(start);
@@ -41,7 +40,7 @@ function nameOf({ subject, issuer }: Identity, { start, end }: KeyRange): string
   return `${lengths} ${subject}${issuer}${toOrder(start)}${end === null ? "" : toOrder(end)}`;
 }
 
-/** @param revision what this node has */
+/** @param revision this node's latest revision */
 export function groupWatches(
   watches: Iterable<readonly [OpenWatch, Identity]>,
   revision: number,
@@ -58,11 +57,11 @@ export function groupWatches(
   const latest = [...groups.values()]
     .sort((a, b) => b.behind - a.behind)
     .slice(0, WATCH_GROUPS_MAX);
-  let room = TOLD_BYTES_MAX;
+  let bytesLeft = REPORT_BYTES_MAX;
   return latest.map(describe).filter((group) => {
     const bytes = Buffer.byteLength(JSON.stringify(group));
-    if (bytes > room) return false;
-    room -= bytes;
+    if (bytes > bytesLeft) return false;
+    bytesLeft -= bytes;
     return true;
   });
 }

@@ -132,7 +132,7 @@ test("what was there before a range delete doesn't stay in memory", async () => 
   assert.ok(reads > keys, "all texts were kept");
 });
 
-test("a node that ends tells all who watch, and doesn't wait for them", async () => {
+test("a node that shuts down ends all watches with an error, and doesn't wait for them", async () => {
   useLoopClock();
   await using api = await makeApi("--timeouts.shutdownGraceMs=60000");
   const address = await api.server.listen("127.0.0.1:0");
@@ -147,7 +147,7 @@ test("a node that ends tells all who watch, and doesn't wait for them", async ()
   for (const text of await texts) assert.match(text, /event: error\ndata: .*SHUTTING_DOWN/);
 });
 
-test("large changes that clients don't take stay within their room", async () => {
+test("large changes that clients don't read stay within the memory budget", async () => {
   const bytesMax = 4 * 2 ** 20;
   await using api = await makeApi(`--limits.memoryBudgetBytes=${4 * bytesMax}`);
   const address = await api.server.listen("127.0.0.1:0");

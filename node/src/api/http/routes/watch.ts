@@ -1,4 +1,7 @@
-/** `GET /v1/watch`: changes as they happen, as Server-Sent Events. */
+/**
+ * `GET /v1/watch`: encodes a watch as Server-Sent Events, one event for each revision.
+ * service/watch/stream.ts decides what is sent, and when.
+ */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import {
   headers,
@@ -10,18 +13,19 @@ import Type from "typebox";
 import {
   ApiError,
   type Change,
-  type KeyOfRange,
+  type EventBatch,
   type KeyRange,
   keyToJson,
-  type MemoryClient,
+  PROGRESS_INTERVAL_MS,
   Semaphore,
   type TaskQueue,
   type Watch,
-  type WatchBuffers,
+  type WatchEncoder,
+  type WatchStream,
 } from "../../../service/index.ts";
 import { rangeParameters, readRange } from "../request/parameters.ts";
 import { errorOf, problemResponse } from "../response/problem.ts";
-import { writePiece } from "../response/write-piece.ts";
+import { writeNow, writePiece } from "../response/write-piece.ts";
 import {
   binary,
   type Call,
@@ -33,22 +37,18 @@ import {
 } from "../route.ts";
 import { toItem } from "./ranges.ts";
 
-/**
- * A quiet watch says how far it is so often. It keeps proxies from closing the connection, and the
- * token is checked again each time.
- */
-const PROGRESS_MS = 5_000;
-/**
- * Texts of changes that several watchers may want are kept up to this length. Longer ones are
- * written at once, and need room until then.
- */
-const SMALL_CHARS_MAX = 8_192;
-/** All texts that are kept, with their changes: the latest ones. */
-const KEPT_BYTES_MAX = 4 * 2 ** 20;
-/** What a change takes beside its text. */
+/** Events are written together up to this length. */
+const BATCH_CHARS = 8_192;
+/** An upper bound for what `eventStart` and `EVENT_END` add to the text of a change. */
+const FRAMING_CHARS = 88;
+/** Texts up to this length are cached for other watches. */
+const CACHED_CHARS_MAX = 8_192;
+/** Total size of a cache, which keeps the latest texts. */
+const CACHE_BYTES_MAX = 4 * 2 ** 20;
+/** The memory of a change, without its text. */
 const CHANGE_BYTES = 512;
-/** Texts that are made at a time: each may need a large value, encrypted and not. */
-const MAKING_MAX = 16;
+/** Texts that are encoded concurrently. Each may hold a large value, encrypted and decrypted. */
+const ENCODINGS_MAX = 16;
 
 function eventStart(name: "changes" | "progress", revision: number): string {
   return `id: ${revision}\nevent: ${name}\ndata: {"revision":${revision},"changes":[`;
@@ -91,166 +91,127 @@ function progressOf(revision: number): string {
   return eventStart("progress", revision) + EVENT_END;
 }
 
-function isItem(key: KeyOfRange | null): key is KeyOfRange {
-  return key !== null;
-}
-
-async function describe(change: Change, withPrevious: boolean, turns: TaskQueue): Promise<string> {
+async function encodeChange(
+  change: Change,
+  withPrevious: boolean,
+  queue: TaskQueue,
+): Promise<string> {
   const current = await change.current();
   const previous = withPrevious ? await change.previous() : null;
-  return await turns.run(() => {
-    const item: Partial<ListItem> = isItem(current)
-      ? toItem(current, false)
-      : keyToJson(change.key);
+  return await queue.run(() => {
+    const item: Partial<ListItem> =
+      current === null ? keyToJson(change.key) : toItem(current, false);
     const document: WatchedChange = {
       type: change.type,
       ...item,
       ...(change.created ? { created: true } : {}),
-      ...(isItem(previous) ? { previous: toItem(previous, false) } : {}),
+      ...(previous === null ? {} : { previous: toItem(previous, false) }),
     };
     return JSON.stringify(document);
   });
 }
 
-/**
- * Changes are shared by all who watch them, so their texts are too: whoever comes while one is
- * being made waits for the same.
- */
-class Texts {
-  static readonly #making = new Semaphore(MAKING_MAX);
+/** Encodes a change once for all of its watches, also if they ask while it's being encoded. */
+class TextCache {
+  static readonly #encodings = new Semaphore(ENCODINGS_MAX);
   readonly #withPrevious: boolean;
   readonly #texts = new WeakMap<Change, Promise<string>>();
-  /** Changes whose texts are kept, the oldest first, and what they take. */
-  readonly #kept = new Map<Change, number>();
-  #keptBytes = 0;
+  /** The bytes of each cached text and its change, oldest first. */
+  readonly #sizes = new Map<Change, number>();
+  #bytes = 0;
 
   constructor(withPrevious: boolean) {
     this.#withPrevious = withPrevious;
   }
 
-  of(change: Change, turns: TaskQueue): Promise<string> {
-    const known = this.#texts.get(change);
-    if (known !== undefined) return known;
-    const making = this.#make(change, turns);
-    this.#texts.set(change, making);
-    return making;
+  get(change: Change, queue: TaskQueue): Promise<string> {
+    const cached = this.#texts.get(change);
+    if (cached !== undefined) return cached;
+    const encoding = this.#encode(change, queue);
+    this.#texts.set(change, encoding);
+    return encoding;
   }
 
-  async #make(change: Change, turns: TaskQueue): Promise<string> {
-    let isKept = false;
+  async #encode(change: Change, queue: TaskQueue): Promise<string> {
+    let isCached = false;
     try {
-      const text = await Texts.#making.run(null, Number.POSITIVE_INFINITY, () =>
-        describe(change, this.#withPrevious, turns),
+      const text = await TextCache.#encodings.run(null, Number.POSITIVE_INFINITY, () =>
+        encodeChange(change, this.#withPrevious, queue),
       );
-      isKept = text.length <= SMALL_CHARS_MAX;
-      if (isKept) this.#keep(change, text.length + CHANGE_BYTES);
+      isCached = text.length <= CACHED_CHARS_MAX;
+      if (isCached) this.#add(change, text.length + CHANGE_BYTES);
       return text;
     } finally {
-      if (!isKept) this.#texts.delete(change);
+      if (!isCached) this.#texts.delete(change);
     }
   }
 
-  /** A range delete can have thousands of changes, which stay in memory until the next one. */
-  #keep(change: Change, bytes: number): void {
-    this.#kept.set(change, bytes);
-    this.#keptBytes += bytes;
-    for (const [oldest, taken] of this.#kept) {
-      if (this.#keptBytes <= KEPT_BYTES_MAX) return;
-      this.#kept.delete(oldest);
+  /** Evicts the oldest texts. The hub may keep the thousands of changes of a range delete. */
+  #add(change: Change, bytes: number): void {
+    this.#sizes.set(change, bytes);
+    this.#bytes += bytes;
+    for (const [oldest, size] of this.#sizes) {
+      if (this.#bytes <= CACHE_BYTES_MAX) return;
+      this.#sizes.delete(oldest);
       this.#texts.delete(oldest);
-      this.#keptBytes -= taken;
+      this.#bytes -= size;
     }
   }
 }
 
-const plainTexts = new Texts(false);
-const textsWithPrevious = new Texts(true);
+const plainTexts = new TextCache(false);
+const textsWithPrevious = new TextCache(true);
 
-interface Output {
-  readonly texts: Texts;
-  readonly response: ServerResponse;
-  readonly turns: TaskQueue;
-  readonly buffers: WatchBuffers;
-  readonly owner: MemoryClient;
-}
-
-/** The text of a change, if there's room for it. Else its length. */
-async function tryText(
-  change: Change,
-  { texts, response, turns, buffers, owner }: Output,
-): Promise<string | number> {
-  const text = await texts.of(change, turns);
-  const fits = text.length <= SMALL_CHARS_MAX || buffers.tryReserve(response, owner, text.length);
-  return fits ? text : text.length;
-}
-
-/** Hundreds of clients may wait for room, so none of them has its text meanwhile. */
-async function textOf(change: Change, output: Output): Promise<string> {
-  const text = await tryText(change, output);
-  if (typeof text === "string") return text;
-  await output.buffers.reserve(output.response, output.owner, text);
-  return await output.texts.of(change, output.turns);
-}
-
-/**
- * One event for each revision, so that no client sees half of one. Small ones are written together.
- * Large ones are written in pieces: the values before a range delete can be many times larger than
- * the memory of this node.
- */
-async function sendChanges(changes: readonly Change[], output: Output): Promise<void> {
-  const { response, turns, buffers } = output;
+/** A batch may begin or end inside an event. Clients never dispatch an incomplete one. */
+function encodeBatch({ events, changes, first }: EventBatch<string>): string {
   let piece = "";
-  /** Characters of `piece` up to the end of its last whole event. */
-  let wholeChars = 0;
-  let isBegun = false;
-  for (const [at, change] of changes.entries()) {
-    const { revision } = change;
-    const isLast = changes[at + 1]?.revision !== revision;
+  let at = first;
+  for (const text of events) {
+    const revision = changes[at]?.revision ?? 0;
     piece += changes[at - 1]?.revision === revision ? "," : eventStart("changes", revision);
-    try {
-      piece += await textOf(change, output);
-    } catch (error) {
-      if (wholeChars > 0) await writePiece(response, piece.slice(0, wholeChars), turns);
-      // Nothing can follow half an event. The client connects again and learns why.
-      else if (isBegun) response.destroy();
-      throw error;
-    }
-    if (isLast) {
-      piece += EVENT_END;
-      wholeChars = piece.length;
-    }
-    if (piece.length <= SMALL_CHARS_MAX && at < changes.length - 1) continue;
-    await writePiece(response, piece, turns);
-    buffers.release(response);
-    if (response.destroyed) return;
-    piece = "";
-    wholeChars = 0;
-    isBegun = !isLast;
+    piece += text;
+    at += 1;
+    if (changes[at]?.revision !== revision) piece += EVENT_END;
   }
+  return piece;
 }
 
-async function send(
+function encoderOf(
   watch: Watch,
-  { service, identify, caller }: Call,
-  output: Output,
-): Promise<void> {
-  const { response, turns } = output;
-  let { identity } = caller;
-  const { peer } = caller;
-  let checkedAt = performance.now();
-  // So that a client whose connection breaks before the first change knows where it was.
-  await writePiece(response, progressOf(watch.from - 1), turns);
-  while (!response.destroyed) {
-    if (performance.now() - checkedAt >= PROGRESS_MS) {
-      identity = identify();
-      service.gate.authorizeVerb({ identity, peer }, "read");
-      checkedAt = performance.now();
-    }
-    const { changes, revision } = await watch.next({ identity, peer, deadlineMs: PROGRESS_MS });
-    await sendChanges(changes, output);
-    const isQuiet = changes.length === 0 && !response.destroyed;
-    if (isQuiet) await writePiece(response, progressOf(revision), turns);
-  }
+  response: ServerResponse,
+  { service, query }: Call<WatchQuery>,
+): WatchEncoder<string> {
+  const { sends } = service.scheduler;
+  const texts = query.previous === true ? textsWithPrevious : plainTexts;
+  return {
+    batchBytes: BATCH_CHARS,
+    // A batch of small changes is never longer.
+    unreservedBytesMax: 2 * BATCH_CHARS,
+    wholeRevisions: null,
+    addEvent: async (events, change) => {
+      const text = await texts.get(change, sends);
+      events.push(text);
+      return text.length + FRAMING_CHARS;
+    },
+    // The event's ID lets a client resume if its connection breaks before the first change.
+    sendCreated: () => writePiece(response, progressOf(watch.from - 1), sends),
+    sendEvents: (batch) => writeNow(response, encodeBatch(batch)),
+    // It also keeps proxies from closing an idle connection.
+    sendProgress: (revision) => writePiece(response, progressOf(revision), sends),
+  };
+}
+
+function streamOf(response: ServerResponse, { service, identify, caller }: Call): WatchStream {
+  return service.watches.stream({
+    connection: response,
+    owner: caller.identity,
+    authenticate: () => {
+      const current = { ...caller, identity: identify() };
+      service.gate.authorizeVerb(current, "read");
+      return current;
+    },
+    reauthenticateMs: PROGRESS_INTERVAL_MS,
+  });
 }
 
 async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
@@ -260,7 +221,6 @@ async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
     from: readFrom(query, call.headers),
     only: query.only ?? null,
   };
-  const texts = query.previous === true ? textsWithPrevious : plainTexts;
   const watch = await service.watches.open(caller, request);
   return {
     type: "stream",
@@ -273,25 +233,20 @@ async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
       service.facts.clusterId() ?? "",
     ],
     write: async (response) => {
-      // Else a watch whose client has left would take the place of another until it is next told.
-      response.once("close", () => watch.close());
+      const stream = streamOf(response, call);
+      const encoder = encoderOf(watch, response, call);
+      // Otherwise the watch would count against the limits until its next event.
+      response.once("close", () => stream.close());
       try {
-        const { scheduler, watchBuffers: buffers } = service;
-        await send(watch, call, {
-          texts,
-          response,
-          turns: scheduler.sends,
-          buffers,
-          owner: caller.identity,
-        });
+        await stream.add(watch, encoder);
+        await stream.deliver(watch, encoder);
       } catch (error) {
         if (response.destroyed) return;
         // The status is sent already, so the reason comes as an event.
         const { body } = problemResponse(errorOf(error, null), "", service.facts.clusterId());
         response.end(`event: error\ndata: ${body}\n\n`);
       } finally {
-        service.watchBuffers.release(response);
-        watch.close();
+        stream.close();
       }
     },
   };

@@ -6,7 +6,7 @@ import { drawFrom } from "../../../testing/kv/random-command.ts";
 import type { Caller } from "../gate.ts";
 import type { Service } from "../service.ts";
 import type { Change } from "./changes.ts";
-import type { Watch, WatchPage, WatchRequest } from "./watches.ts";
+import type { Watch, WatchPage, WatchRequest } from "./watch.ts";
 
 function bytes(text: string): Uint8Array {
   return Buffer.from(text);
@@ -76,7 +76,7 @@ async function readUpTo(watch: Watch, caller: Caller, revision: number): Promise
   }
 }
 
-test("a watch tells what happens next, with values and what was there before", async () => {
+test("a watch reports what happens next, with values and what was there before", async () => {
   await using store = await open();
   await store.put("a/1", "old");
   const watch = await store.open({ range: under("a") });
@@ -91,10 +91,10 @@ test("a watch tells what happens next, with values and what was there before", a
   await store.put("a/1", "again");
   assert.deepEqual(await showAll(await third), [`${revision + 2} a/1 again created`]);
   watch.close();
-  assert.deepEqual(store.service.watches.stats(), { open: 0, changesTold: 3 });
+  assert.deepEqual(store.service.watches.stats(), { open: 0, changesSent: 3 });
 });
 
-test("a watch from an earlier revision tells the past first, then the present", async () => {
+test("a watch from an earlier revision reports the past first, then the present", async () => {
   await using store = await open();
   const from = await store.put("a", "1");
   await store.put("a", "2");
@@ -109,7 +109,7 @@ test("a watch from an earlier revision tells the past first, then the present", 
   assert.deepEqual(await showAll(await next), [`${from + 2} a 3 was 2`]);
 });
 
-test("a watch can begin in the middle of what others were just told", async () => {
+test("a watch can begin in the middle of what others have just received", async () => {
   await using store = await open();
   const other = (await store.open()).next(store.caller);
   const puts = await Promise.all(["1", "2", "3", "4"].map((value) => store.put("a", value)));
@@ -156,7 +156,7 @@ function multiply({ api }: Store, count: number): void {
   };
 }
 
-test("a watch can begin at a revision with very many changes that others were told", async () => {
+test("a watch can begin at a revision with very many changes that others have received", async () => {
   await using store = await open();
   multiply(store, 200_000);
   const other = (await store.open()).next(store.caller);
@@ -166,22 +166,22 @@ test("a watch can begin at a revision with very many changes that others were to
   assert.equal((await watch.next(store.caller)).changes.length, 200_000);
 });
 
-test("many changes are told in turns with other work, and nobody misses them", async () => {
+test("many changes are dispatched in slices between other work, and no watch misses them", async () => {
   await using store = await open();
   const count = 30_000;
   multiply(store, count);
   const watches = await Promise.all(Array.from({ length: 20 }, () => store.open()));
   const [quiet, late] = [await store.open({ only: "delete" }), await store.open()];
-  let told = 0;
+  let seen = 0;
   const pages = watches.map(async (watch) => {
     const page = await watch.next(store.caller);
-    told += 1;
+    seen += 1;
     return page;
   });
   const ending = quiet.next({ ...store.caller, deadlineMs: 50_000 });
   const revision = await store.put("a", "1");
-  await until(() => told > 0);
-  assert.ok(told < watches.length, "others had a turn");
+  await until(() => seen > 0);
+  assert.ok(seen < watches.length, "others had a turn");
   quiet.close();
   assert.equal((await ending).revision, revision - 1);
   const all = await Promise.all([...pages, late.next(store.caller)]);
@@ -189,7 +189,7 @@ test("many changes are told in turns with other work, and nobody misses them", a
   assert.equal(new Set(all.map(({ changes }) => changes)).size, 1, "each has a list of its own");
 });
 
-test("a watch from a future revision tells nothing before it", async () => {
+test("a watch from a future revision reports nothing before it", async () => {
   await using store = await open();
   const now = await store.put("a", "1");
   const watch = await store.open({ from: now + 3 });
@@ -198,7 +198,7 @@ test("a watch from a future revision tells nothing before it", async () => {
   assert.deepEqual(await showAll(await next), [`${now + 3} a 4 was 3`]);
 });
 
-test("a quiet watch from a future revision is never told of an earlier one", async () => {
+test("a quiet watch from a future revision never reports an earlier one", async () => {
   await using store = await open();
   const from = (await store.put("a", "1")) + 10;
   const watch = await store.open({ from });
@@ -206,7 +206,7 @@ test("a quiet watch from a future revision is never told of an earlier one", asy
   assert.equal(revision, from - 1);
 });
 
-test("what is compacted before it was told fails only those who waited for it", async () => {
+test("what is compacted before it was dispatched fails only those who waited for it", async () => {
   await using store = await open();
   const now = await store.put("a", "1");
   const [missed, later] = [await store.open(), await store.open({ from: now + 3 })];
@@ -260,7 +260,7 @@ test("a watch that is closed while it waits ends at once", async () => {
   assert.equal(store.service.watches.count, 0);
 });
 
-test("a watch that begins before the compacted revision is told so, one at it isn't", async () => {
+test("a watch that begins before the compacted revision fails, one at it doesn't", async () => {
   await using store = await open();
   const first = await store.put("a", "1");
   await store.remove("a");
@@ -279,16 +279,16 @@ test("a watch that begins before the compacted revision is told so, one at it is
   ]);
 });
 
-test("a quiet watch says how far it is, and that is never ahead of its changes", async () => {
+test("a quiet watch reports its progress, which is never ahead of its changes", async () => {
   await using store = await open();
   const watch = await store.open({ range: under("a") });
   const revision = await store.put("b", "1");
-  const { changes, revision: told } = await watch.next({ ...store.caller, deadlineMs: 50 });
+  const { changes, revision: seen } = await watch.next({ ...store.caller, deadlineMs: 50 });
   assert.deepEqual(changes, []);
-  assert.equal(told, revision);
+  assert.equal(seen, revision);
 });
 
-test("a watch ends when its caller loses the right to read, or the node ends", async () => {
+test("a watch ends when its caller loses the right to read, or the node shuts down", async () => {
   await using store = await open();
   const watch = await store.open({ range: under("a") });
   const { gate } = store.service;
@@ -327,19 +327,22 @@ test("each watcher gets every event that matches exactly once, in order", async 
   const follow = async (range: (typeof ranges)[number]): Promise<string[]> => {
     const seen: string[] = [];
     let watch = await store.open({ range, from });
-    for (let told = from - 1; !isDone || told < last; ) {
+    for (let upTo = from - 1; !isDone || upTo < last; ) {
       const page = await watch.next({ ...store.caller, deadlineMs: 20 });
-      assert.ok(page.revision >= told, `${page.revision} after ${told}`);
+      assert.ok(page.revision >= upTo, `${page.revision} after ${upTo}`);
       for (const { revision } of page.changes) {
-        assert.ok(revision > told && revision <= page.revision, "told before, or ahead");
+        assert.ok(
+          revision > upTo && revision <= page.revision,
+          "a duplicate, or ahead of the page",
+        );
       }
       seen.push(...page.changes.map(({ revision, key }) => `${revision} ${Buffer.from(key)}`));
-      told = page.revision;
+      upTo = page.revision;
       const pause = draw(10);
       if (pause === 0) await new Promise((resolve) => setTimeout(resolve, draw(40)));
       if (pause !== 1) continue;
       watch.close();
-      watch = await store.open({ range, from: told + 1 });
+      watch = await store.open({ range, from: upTo + 1 });
     }
     watch.close();
     return seen;

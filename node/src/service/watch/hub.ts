@@ -1,39 +1,29 @@
 /**
- * Tells watchers what changed. One hub for all: it reads the events of each new revision once,
- * finds who waits for them, and remembers the latest for those who are busy writing to a client.
- * Whoever is further behind reads from the store. So no watcher has a queue, and a slow one costs
- * nothing.
+ * The watch hub, which corresponds to etcd's watchableStore. It reads the events of each new
+ * revision once and dispatches them to the waiting watches (etcd's "synced" watchers). It caches
+ * the latest events for watches that are busy writing, and those further behind read from the
+ * store. So no watch has a queue, and a slow one costs no memory. stream.ts sends the events to
+ * clients.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { WatchGroup } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
 import { type Revision, toRevision } from "../../kv/index.ts";
-import type { EventsResult, NodeService, StateReader } from "../../replica/index.ts";
+import type { AppliedListeners } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { Identity, KeyRange } from "../authorization.ts";
+import type { Identity } from "../authorization.ts";
 import type { Caller, Gate } from "../gate.ts";
 import { checkKeyLength } from "../kv/sizes.ts";
 import type { Clients } from "../limits/clients.ts";
-import type { TaskQueue } from "../limits/scheduler.ts";
+import type { Scheduler } from "../limits/scheduler.ts";
+import type { WatchBuffers } from "../limits/watch-buffers.ts";
+import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
-import { type Change, type Changes, changesOf, compacted, toOrder } from "./changes.ts";
+import { type Change, type Changes, changesOf, compacted } from "./changes.ts";
 import type { Freshness } from "./freshness.ts";
+import { type WatchClient, WatchStream } from "./stream.ts";
+import { Watch, type WatchPage, type WatchRequest } from "./watch.ts";
 import { groupWatches } from "./watch-groups.ts";
-
-export interface WatchRequest {
-  readonly range: KeyRange;
-  /** The first revision to tell of; null: the next one. */
-  readonly from: number | null;
-  /** null: both. */
-  readonly only: Change["type"] | null;
-}
-
-/** What happened since the page before. */
-export interface WatchPage {
-  readonly changes: readonly Change[];
-  /** Everything up to this revision was told, with this page. */
-  readonly revision: number;
-}
 
 /** Events that one step reads from the store. */
 const STEP_BYTES_MAX = 64 * 1024;
@@ -54,16 +44,18 @@ interface Waiter {
   readonly fail: (error: unknown) => void;
 }
 
+/** Counters for the metrics. */
 export interface WatchStats {
   readonly open: number;
-  /** A change counts for each watch that was told. */
-  readonly changesTold: number;
+  /** Since the start. A change counts once for each watch that gets it. */
+  readonly changesSent: number;
 }
 
-export interface WatchPorts {
-  readonly node: NodeService;
+interface WatchPorts {
+  readonly applied: AppliedListeners;
   readonly gate: Gate;
-  readonly turns: TaskQueue;
+  readonly scheduler: Scheduler;
+  readonly buffers: WatchBuffers;
   readonly sealer: Sealer;
   readonly limits: LimitsConfig;
   readonly clients: Clients;
@@ -73,26 +65,28 @@ export interface WatchPorts {
 export class Watches {
   readonly #ports: WatchPorts;
   readonly #waiting = new Map<Watch, Waiter>();
-  /** Everybody's, for administrators. */
+  /** The client of each open watch, for `groups`. */
   readonly #clients = new Map<Watch, Identity>();
   #open = 0;
-  #changesTold = 0;
+  #changesSent = 0;
   #isClosed = false;
   /** The state can be read up to here. */
   #applied: Revision = toRevision(0);
-  /** All who wait have been told of everything up to here. */
-  #told: Revision = toRevision(0);
-  /** Consecutive. */
+  /** All waiting watches have seen everything up to this revision. */
+  #dispatched: Revision = toRevision(0);
+  /** The latest changes, without gaps. */
   #recent: Changes[] = [];
   /** What is being read for single watches, by its first revision. */
   readonly #reading = new Map<Revision, Promise<Changes>>();
   #isReading = false;
+  /** The replica that the waiting watches were authorized for. */
+  #replica: ReplicaPort | null = null;
   /** Set while watches are open. */
   #stopMonitor: (() => void) | null = null;
 
   constructor(ports: WatchPorts) {
     this.#ports = ports;
-    ports.node.applied.add((revision) => this.#note(revision));
+    ports.applied.add((revision) => this.#onApplied(revision));
   }
 
   /** Watches that are open. */
@@ -101,7 +95,7 @@ export class Watches {
   }
 
   stats(): WatchStats {
-    return { open: this.#open, changesTold: this.#changesTold };
+    return { open: this.#open, changesSent: this.#changesSent };
   }
 
   /** Who watches what, and how far behind they are. */
@@ -109,7 +103,11 @@ export class Watches {
     return groupWatches(this.#clients, this.#applied);
   }
 
-  /** @throws ApiError OVERLOADED, LIMIT_REACHED, FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN, … */
+  /**
+   * Opens a watch, which the caller must close. A compacted start revision fails the first `next`.
+   * @throws ApiError FORBIDDEN, KEY_TOO_LARGE, OVERLOADED (`limits.watchesMax`), LIMIT_REACHED (the
+   * client's own limit), STALENESS_EXCEEDED, SHUTTING_DOWN; ReplicaError as `readBarrier`
+   */
   async open(caller: Caller, request: WatchRequest): Promise<Watch> {
     if (this.#isClosed) throw shuttingDown();
     const { limits } = this.#ports;
@@ -117,7 +115,7 @@ export class Watches {
     if (this.#open >= watchesMax) {
       throw new ApiError("OVERLOADED", `${watchesMax} watches are open`);
     }
-    const replica = this.#ports.gate.replicaFor(caller, needsOfWatch(request));
+    const replica = this.#ports.gate.authorize(caller, needsOfWatch(request));
     // They stay in memory for as long as the watch does.
     const { start, end } = request.range;
     for (const key of [start, end]) if (key !== null) checkKeyLength(key, limits);
@@ -128,9 +126,10 @@ export class Watches {
     try {
       // The next revision is the one after all that were acknowledged before. A node that has just
       // started doesn't know yet whether it can reach its cluster.
-      if (request.from === null || replica.stalenessMs() === null)
+      if (request.from === null || !this.#ports.freshness.isKnown) {
         await replica.readBarrier(caller.deadlineMs);
-      const { revision, compactRevision } = replica.status().state;
+      }
+      const { revision, compactRevision } = await replica.summary();
       if (revision > this.#applied) this.#applied = revision;
       const from = toRevision(request.from ?? revision + 1);
       const watch = new Watch(request, from, {
@@ -138,7 +137,7 @@ export class Watches {
           // History that is only retained is for watches that were open at the compaction.
           if (from < compactRevision) throw compacted(compactRevision);
           const page = await this.#next(watch, waiting);
-          this.#changesTold += page.changes.length;
+          this.#changesSent += page.changes.length;
           if (page.changes[0]?.revision !== compactRevision) return page;
           const changes = page.changes.map((one) =>
             one.revision === compactRevision ? one.withoutPrevious() : one,
@@ -146,7 +145,7 @@ export class Watches {
           return { ...page, changes };
         },
         waitsFrom: (watch) =>
-          this.#waiting.has(watch) ? Math.max(this.#told + 1, watch.from) : null,
+          this.#waiting.has(watch) ? Math.max(this.#dispatched + 1, watch.from) : null,
         closed: (watch) => {
           this.#count(-1);
           leave?.();
@@ -163,7 +162,13 @@ export class Watches {
     }
   }
 
-  /** Ends all watches: their clients go on at another node. */
+  /** Creates the stream that sends watches to one client connection. */
+  stream(client: WatchClient): WatchStream {
+    const { gate, scheduler, buffers } = this.#ports;
+    return new WatchStream({ gate, sends: scheduler.sends, buffers }, client);
+  }
+
+  /** Fails all watches with SHUTTING_DOWN, so that their clients reconnect to another node. */
   close(): void {
     this.#isClosed = true;
     this.#failAll(shuttingDown());
@@ -186,18 +191,24 @@ export class Watches {
   async #next(watch: Watch, caller: Caller): Promise<WatchPage> {
     if (this.#isClosed) throw shuttingDown();
     this.#checkFreshness();
-    const { reader } = this.#ports.gate.replicaForMore(caller, needsOfWatch(watch.request));
+    const replica = this.#ports.gate.reauthorize(caller, needsOfWatch(watch.request));
+    this.#replica = replica;
     const endsAt = performance.now() + caller.deadlineMs;
-    while (watch.from <= this.#told || (this.#waiting.size === 0 && watch.from <= this.#applied)) {
-      const changes = this.#remembered(watch.from) ?? (await this.#read(reader, watch.from));
-      const matching = await this.#ports.turns.run(() => pick(changes.list, watch.matches));
+    while (
+      watch.from <= this.#dispatched ||
+      (this.#waiting.size === 0 && watch.from <= this.#applied)
+    ) {
+      const changes = this.#cached(watch.from) ?? (await this.#read(replica, watch.from));
+      const matching = await this.#ports.scheduler.reads.run(() =>
+        pick(changes.list, watch.matches),
+      );
       if (this.#isClosed) throw shuttingDown();
       watch.from = toRevision(changes.upTo + 1);
       const isLate = performance.now() >= endsAt;
       if (matching.length > 0 || isLate) return { changes: matching, revision: changes.upTo };
     }
-    // While nobody waited, nobody was told anything.
-    if (this.#waiting.size === 0) this.#told = this.#applied;
+    // Nothing is dispatched while no watch waits.
+    if (this.#waiting.size === 0) this.#dispatched = this.#applied;
     return await this.#wait(watch, endsAt - performance.now());
   }
 
@@ -221,19 +232,19 @@ export class Watches {
         },
       };
       const timer = setTimeout(() => {
-        // A watch may begin after what this node has: what it told never falls back.
-        waiter.wake({ changes: [], revision: Math.max(this.#told, watch.from - 1) });
+        // A watch may start at a future revision, and its progress must never decrease.
+        waiter.wake({ changes: [], revision: Math.max(this.#dispatched, watch.from - 1) });
       }, waitMs);
       this.#waiting.set(watch, waiter);
     });
   }
 
-  #note(revision: Revision): void {
+  #onApplied(revision: Revision): void {
     this.#applied = revision;
     if (this.#waiting.size === 0 || this.#isReading) return;
     this.#isReading = true;
     setImmediate(() => {
-      this.#tellAll().catch((error: unknown) => this.#failAll(error));
+      this.#dispatchAll().catch((error: unknown) => this.#failAll(error));
     });
   }
 
@@ -241,19 +252,19 @@ export class Watches {
     for (const { fail } of this.#waiting.values()) fail(error);
   }
 
-  async #tellAll(): Promise<void> {
+  async #dispatchAll(): Promise<void> {
     try {
-      const reader = this.#ports.node.replica()?.reader;
-      while (reader !== undefined && this.#waiting.size > 0 && this.#told < this.#applied) {
-        const from = toRevision(this.#told + 1);
-        const result = await this.#readEvents(reader, from);
+      const replica = this.#replica;
+      while (replica !== null && this.#waiting.size > 0 && this.#dispatched < this.#applied) {
+        const from = toRevision(this.#dispatched + 1);
+        const result = await replica.events(from, STEP_BYTES_MAX);
         if (result.type === "compacted") {
           this.#skipTo(result.revision);
           continue;
         }
-        const changes = changesOf(result, from, { reader, ...this.#ports });
-        this.#remember(changes);
-        await this.#tell(changes);
+        const changes = changesOf(result, from, { replica, sealer: this.#ports.sealer });
+        this.#cache(changes);
+        await this.#dispatch(changes);
       }
     } finally {
       this.#isReading = false;
@@ -261,18 +272,18 @@ export class Watches {
   }
 
   /**
-   * A snapshot of the leader may begin after what this node has told. Only those who wait for what
-   * is gone have missed something.
+   * A snapshot from the leader may skip revisions that weren't dispatched. Only the watches that
+   * wait for those revisions fail.
    */
   #skipTo(revision: Revision): void {
-    this.#told = toRevision(Math.max(this.#told, revision - 1));
+    this.#dispatched = toRevision(Math.max(this.#dispatched, revision - 1));
     for (const { watch, fail } of this.#waiting.values()) {
       if (watch.from < revision) fail(compacted(revision));
     }
   }
 
-  /** Whoever begins to wait in the meantime comes last in the map, so nobody is left out. */
-  async #tell({ list, upTo }: Changes): Promise<void> {
+  /** A watch that starts waiting meanwhile is appended to the map, so it isn't missed. */
+  async #dispatch({ list, upTo }: Changes): Promise<void> {
     let compared = 0;
     for (const { watch, wake } of this.#waiting.values()) {
       // Most watches have nothing to do with most changes, and this is done for each put.
@@ -290,10 +301,10 @@ export class Watches {
     }
     // Only now: a wait that ended before would have skipped them. The first to wait may have moved
     // it on while this was read.
-    if (upTo > this.#told) this.#told = upTo;
+    if (upTo > this.#dispatched) this.#dispatched = upTo;
   }
 
-  #remember(changes: Changes): void {
+  #cache(changes: Changes): void {
     if (this.#recent.at(-1)?.upTo !== changes.from - 1) this.#recent = [];
     this.#recent.push(changes);
     let count = this.#recent.reduce((sum, { list }) => sum + list.length, 0);
@@ -303,7 +314,7 @@ export class Watches {
   }
 
   /** Changes in memory from revision `from` on: several steps, for those who fall behind. */
-  #remembered(from: Revision): Changes | null {
+  #cached(from: Revision): Changes | null {
     const first = this.#recent.findLastIndex((one) => one.from <= from);
     const whole = this.#recent[first];
     if (whole?.from === from && whole.list.length >= JOINED_MAX) return whole;
@@ -320,28 +331,25 @@ export class Watches {
   }
 
   /**
-   * Reads for a watch that nobody has told yet. While all are busy, they come one after the other
-   * and want the same, so it's read once. @throws ApiError REVISION_COMPACTED
+   * Reads from the store for a watch that is behind. Watches that are equally far behind share one
+   * read.
+   * @throws ApiError REVISION_COMPACTED
    */
-  #read(reader: StateReader, from: Revision): Promise<Changes> {
+  #read(replica: ReplicaPort, from: Revision): Promise<Changes> {
     const known = this.#reading.get(from);
     if (known !== undefined) return known;
-    const reading = this.#readAlone(reader, from).finally(() => this.#reading.delete(from));
+    const reading = this.#readAlone(replica, from).finally(() => this.#reading.delete(from));
     this.#reading.set(from, reading);
     return reading;
   }
 
-  async #readAlone(reader: StateReader, from: Revision): Promise<Changes> {
-    const result = await this.#readEvents(reader, from);
+  async #readAlone(replica: ReplicaPort, from: Revision): Promise<Changes> {
+    const result = await replica.events(from, STEP_BYTES_MAX);
     if (result.type === "compacted") throw compacted(result.revision);
-    const changes = changesOf(result, from, { reader, ...this.#ports });
-    // Whoever reads the past keeps it for itself.
-    if (from > (this.#recent.at(-1)?.upTo ?? 0)) this.#remember(changes);
+    const changes = changesOf(result, from, { replica, sealer: this.#ports.sealer });
+    // Old changes aren't cached.
+    if (from > (this.#recent.at(-1)?.upTo ?? 0)) this.#cache(changes);
     return changes;
-  }
-
-  #readEvents(reader: StateReader, from: Revision): Promise<EventsResult> {
-    return this.#ports.turns.run(() => reader.events(from, STEP_BYTES_MAX, "retained"));
   }
 }
 
@@ -356,59 +364,5 @@ function needsOfWatch({ range }: WatchRequest) {
 }
 
 function shuttingDown(): ApiError {
-  return new ApiError("SHUTTING_DOWN", "this node ends; watch at another one");
-}
-
-interface WatchOwner {
-  readonly next: (watch: Watch, caller: Caller) => Promise<WatchPage>;
-  readonly waitsFrom: (watch: Watch) => number | null;
-  readonly closed: (watch: Watch) => void;
-}
-
-export class Watch {
-  readonly request: WatchRequest;
-  readonly matches: (change: Change) => boolean;
-  /** The first revision that wasn't told yet. */
-  from: Revision;
-  readonly #owner: WatchOwner;
-  #isClosed = false;
-
-  constructor(request: WatchRequest, from: Revision, owner: WatchOwner) {
-    this.request = request;
-    this.from = from;
-    this.#owner = owner;
-    const { range, only } = request;
-    const isWithin = within(range);
-    this.matches = (change) => (only === null || change.type === only) && isWithin(change);
-  }
-
-  /**
-   * The next changes in order, whole revisions; none when the caller's deadline passes first. To be
-   * called again once they are sent. The caller must still have the right to read the range.
-   * @throws ApiError when the watch is over
-   */
-  next(caller: Caller): Promise<WatchPage> {
-    return this.#owner.next(this, caller);
-  }
-
-  /** The first revision that isn't told yet; null while earlier ones are on their way. */
-  get waitsFrom(): number | null {
-    return this.#owner.waitsFrom(this);
-  }
-
-  /** Ends a `next` that waits, with no changes. */
-  close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#owner.closed(this);
-  }
-}
-
-/** Whether a change's key is in the range. */
-function within({ start, end }: KeyRange): (change: Change) => boolean {
-  const first = toOrder(start);
-  if (end === null) return ({ order }) => order === first;
-  if (end.length === 0) return ({ order }) => order >= first;
-  const limit = toOrder(end);
-  return ({ order }) => order >= first && order < limit;
+  return new ApiError("SHUTTING_DOWN", "this node is shutting down. Reconnect to another node");
 }

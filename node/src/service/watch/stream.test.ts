@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
+import { ApiError } from "../api-error.ts";
+import type { WatchClient, WatchEncoder } from "./stream.ts";
+
+/** A stream whose encoder logs its messages. Each event has one byte, and a batch has two. */
+function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
+  const { gate, watches } = api.setup.service;
+  const caller = { identity: gate.authenticate(api.bearer(), null), deadlineMs: 2_000 };
+  const connection = {
+    destroyed: false,
+    destroy: () => {
+      connection.destroyed = true;
+    },
+  };
+  const client = { connection, owner: null, authenticate: () => caller, reauthenticateMs: 0 };
+  const stream = watches.stream({ ...client, ...overrides });
+  const sent: string[] = [];
+  const control = { unreadable: "", written: undefined as Promise<void> | undefined };
+  const encoder: WatchEncoder<string> = {
+    batchBytes: 2,
+    unreservedBytesMax: 0,
+    wholeRevisions: null,
+    addEvent: async (events, { order }) => {
+      if (order === control.unreadable) throw new Error("unreadable");
+      events.push(order);
+      return 1;
+    },
+    sendCreated: () => undefined,
+    sendEvents: ({ events, isPartial }) => {
+      sent.push(`${events.join("")}${isPartial ? "…" : ""}`);
+      return control.written;
+    },
+    sendProgress: () => undefined,
+  };
+  const range = { start: Buffer.from("a"), end: Buffer.from("z") };
+  const add = async () => {
+    const watch = await watches.open(caller, { range, from: 1, only: null });
+    await stream.add(watch, encoder);
+    return watch;
+  };
+  const deliver = async (): Promise<void> => await stream.deliver(await add(), encoder);
+  return { caller, connection, stream, sent, control, add, deliver };
+}
+
+/** Each string is one revision, with a key for each letter. */
+async function write(api: TestApi, ...revisions: readonly string[]): Promise<void> {
+  for (const keys of revisions) {
+    const operations = [...keys].map((key) => ({ type: "put", key, value: "" }));
+    const response = await api.send({ method: "POST", url: "/v1/batch", payload: { operations } });
+    assert.equal(response.statusCode, 200, response.body);
+  }
+}
+
+test("progress doesn't overtake the events that a slow client hasn't read", async () => {
+  await using api = await makeApi();
+  await write(api, "abc", "d");
+  const { stream, sent, control, deliver } = makeStream(api);
+  const written = Promise.withResolvers<void>();
+  control.written = written.promise;
+  const delivering = deliver();
+  await until(() => sent.length === 1);
+  const progress = stream.requestProgress((revision) => void sent.push(`progress ${revision}`));
+  await setImmediate();
+  assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab…"], 2]);
+  written.resolve();
+  await progress;
+  assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab…", "cd", "progress 2"], 0]);
+  stream.close();
+  await delivering;
+});
+
+for (const [name, revisions, expected, isDestroyed] of [
+  ["between revisions leaves the connection open", ["a", "x"], ["a"], false],
+  ["in a revision sends no part of it", ["ab", "cx"], ["ab"], false],
+  ["after a part of its revision destroys the connection", ["abx"], ["ab…"], true],
+  ["after the end of a split revision still sends that end", ["abc", "x"], ["ab…", "c"], false],
+] as const) {
+  test(`an unreadable change ${name}`, async () => {
+    await using api = await makeApi();
+    await write(api, ...revisions);
+    const { stream, connection, sent, control, deliver } = makeStream(api);
+    control.unreadable = "x";
+    await assert.rejects(deliver(), /unreadable/);
+    stream.close();
+    assert.deepEqual([sent, connection.destroyed], [expected, isDestroyed]);
+    assert.equal(api.setup.service.watchBuffers.bytes, 0);
+  });
+}
+
+test("an expired token ends the delivery once the credentials are checked again", async (t) => {
+  await using api = await makeApi();
+  let isExpired = false;
+  const { caller, stream, sent, deliver } = makeStream(api, {
+    authenticate: () => {
+      if (isExpired) throw new ApiError("TOKEN_EXPIRED", "");
+      return caller;
+    },
+    reauthenticateMs: 600_000,
+  });
+  const ended = assert.rejects(deliver(), { code: "TOKEN_EXPIRED" });
+  await write(api, "a");
+  await until(() => sent.length === 1);
+  isExpired = true;
+  await write(api, "b", "c");
+  await until(() => sent.join("") === "abc");
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() + 600_000);
+  await write(api, "d");
+  await ended;
+  stream.close();
+});
+
+test("a closed stream closes its watches, also one that is added later", async () => {
+  await using api = await makeApi();
+  const { stream, add } = makeStream(api);
+  await add();
+  stream.close();
+  await add();
+  assert.equal(api.setup.service.watches.count, 0);
+});
