@@ -8,7 +8,7 @@ import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { type BuildOptions, type BuildResult, build, type Metafile, type Plugin } from "esbuild";
 import { bundleConsole } from "./console-bundle.ts";
-import { agentOnly, compiledSchemas, lazyBuiltins } from "./slim-client.ts";
+import { agentOnly, compiledSchemas, lazyBuiltins, withoutProtoLoader } from "./slim-client.ts";
 
 const root = join(import.meta.dirname, "..");
 
@@ -99,7 +99,7 @@ const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, one
 /** Unlike the rest, the client and `kv` also run on the Node that machines come with. */
 export const forClient: BuildOptions = {
   target: "node20",
-  plugins: [compiledSchemas, agentOnly, lazyBuiltins],
+  plugins: [compiledSchemas, agentOnly, withoutProtoLoader, lazyBuiltins],
   // Leaves out undici's second parser of HTTP/1.1.
   define: { esbuildDetection: "true" },
 };

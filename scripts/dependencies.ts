@@ -43,8 +43,11 @@ export const allowedLicences: ReadonlySet<string> = new Set([
   "Unlicense",
 ]);
 
-/** Code of theirs that runs at installation; `ignore-scripts` is set, and what it would build. */
-const allowedInstallScripts: ReadonlySet<string> = new Set(["rocksdb"]);
+/**
+ * Packages whose install script isn't needed, since `ignore-scripts` is set. That of rocksdb builds
+ * a binary that it ships, and that of protobufjs only warns about version ranges.
+ */
+const allowedInstallScripts: ReadonlySet<string> = new Set(["protobufjs", "rocksdb"]);
 
 function readJson(path: string): unknown {
   return JSON.parse(readFileSync(join(root, path), "utf8"));

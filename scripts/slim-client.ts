@@ -100,6 +100,18 @@ export const agentOnly: Plugin = {
   },
 };
 
+/** grpc-js loads a parser of .proto files only for channelz and ORCA, which `kv` doesn't use. */
+export const withoutProtoLoader: Plugin = {
+  name: "without-proto-loader",
+  setup({ onResolve, onLoad }) {
+    const namespace = "without-proto-loader";
+    onResolve({ filter: /^@grpc\/proto-loader$/ }, ({ path }) => ({ path, namespace }));
+    onLoad({ filter: /.*/, namespace }, () => ({
+      contents: 'throw new Error("@grpc/proto-loader is left out of this bundle");',
+    }));
+  },
+};
+
 /**
  * Node's own modules, each loaded when something of it is first used: a command needs few of those
  * that `kv` imports, and Node's start is most of its time.

@@ -136,7 +136,7 @@ export class Session {
     if (this.format !== "yaml") {
       return await this.printLine(escapeControls(JSON.stringify(document)));
     }
-    await write(this.streams.stdout, `---\n${toYaml(document)}`);
+    await write(this.streams.stdout, `---\n${await toYaml(document)}`);
   }
 
   /**

@@ -1,9 +1,17 @@
 /**
- * A small client of etcd's API, for `kv copy-etcd`. All of its calls can be repeated, so a call
- * moves on to the next endpoint until it has a response.
+ * A client of etcd's gRPC API for `kv copy-etcd`. All of its calls are idempotent, so a failed call
+ * is retried on the next endpoint.
  */
-import { once } from "node:events";
-import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import { isIP } from "node:net";
+import { checkServerIdentity, createSecureContext } from "node:tls";
+import {
+  Client,
+  type ClientOptions,
+  connectivityState,
+  credentials,
+  Metadata,
+  status,
+} from "@grpc/grpc-js";
 import type { TlsSettings } from "@kvcluster/client";
 import { pause } from "@kvcluster/client/internal";
 import {
@@ -15,44 +23,51 @@ import {
   WatchResponse,
 } from "@kvcluster/protocol/etcd";
 
-/** How long a call is tried: an election takes seconds, a wrong address never works. */
+/** How long a call is retried. An election takes seconds, but a wrong address never works. */
 const RETRY_MS = 60_000;
 const FIRST_CALL_RETRY_MS = 2_000;
 const RETRY_PAUSE_MS = 250;
 const CALL_MS_MAX = 20_000;
 const CONNECT_MS_MAX = 5_000;
-/** etcd allows no more than one each five seconds. */
-const PING_MS = 10_000;
-/** Bytes that a server may send ahead. */
-const WINDOW_BYTES = 4 * 1024 * 1024;
-const PREFIX_BYTES = 5;
-/** Longer answers are cut off. The longest value of a KVCluster fits. */
-const MESSAGE_BYTES_MAX = 72 * 1024 * 1024;
+const WATCH_METHOD = "etcdserverpb.Watch/Watch";
 
-const STATUS_CANCELED = 1;
-const STATUS_UNKNOWN = 2;
-const STATUS_DEADLINE_EXCEEDED = 4;
-const STATUS_RESOURCE_EXHAUSTED = 8;
-const STATUS_UNAVAILABLE = 14;
+const channelOptions: ClientOptions = {
+  // Fits the largest value that a KVCluster accepts.
+  "grpc.max_receive_message_length": 72 * 1024 * 1024,
+  "grpc-node.flow_control_window": 4 * 1024 * 1024,
+  // Without pings, an idle watch wouldn't notice a network partition. etcd allows one every 5 s.
+  "grpc.keepalive_time_ms": 10_000,
+  "grpc.keepalive_timeout_ms": 5_000,
+  // `EtcdClient` retries by itself, on a new connection.
+  "grpc.enable_retries": 0,
+  "grpc.use_local_subchannel_pool": 1,
+  // Only the command's arguments decide where data and credentials go, not DNS or $http_proxy.
+  "grpc.service_config_disable_resolution": 1,
+  "grpc.enable_http_proxy": 0,
+  // The bundle leaves out the package that channelz needs.
+  "grpc.enable_channelz": 0,
+};
 
-/** The server gave up, not the client, which sends no deadline. */
-const PASSING: ReadonlySet<number> = new Set([
-  STATUS_CANCELED,
-  STATUS_UNKNOWN,
-  STATUS_DEADLINE_EXCEEDED,
-  STATUS_UNAVAILABLE,
+/** Statuses of a broken connection, or of a server that gave up. */
+const TRANSIENT: ReadonlySet<status> = new Set([
+  status.CANCELLED,
+  status.UNKNOWN,
+  status.DEADLINE_EXCEEDED,
+  status.UNAVAILABLE,
 ]);
-/** Tokens of etcd end after 5 minutes without a call, and when users or roles change. */
-const SIGNED_OUT = /invalid auth token|revision of auth store is old|user name is empty/;
+/** How grpc-js reports, with the status INTERNAL, that a stream was reset. */
+const STREAM_RESET = /RST_STREAM|Write error/;
+/** etcd's tokens expire after 5 minutes without a call, and when users or roles change. */
+const TOKEN_EXPIRED = /invalid auth token|revision of auth store is old|user name is empty/;
 
-/** A response that isn't one: gRPC's status, and the server's text. */
+/** A failed call, with its gRPC status and the server's message. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";
-  readonly status: number;
+  readonly status: status;
 
-  constructor(status: number, message: string, options?: ErrorOptions) {
+  constructor(code: status, message: string, options?: ErrorOptions) {
     super(message, options);
-    this.status = status;
+    this.status = code;
   }
 
   get isCompacted(): boolean {
@@ -63,8 +78,8 @@ export class EtcdError extends Error {
     return this.message.includes("requested lease not found");
   }
 
-  get isSignedOut(): boolean {
-    return SIGNED_OUT.test(this.message);
+  get isTokenExpired(): boolean {
+    return TOKEN_EXPIRED.test(this.message);
   }
 
   get isOverloaded(): boolean {
@@ -73,261 +88,267 @@ export class EtcdError extends Error {
 
   /** The response would be too long: ask for less. */
   get isTooLong(): boolean {
-    return this.status === STATUS_RESOURCE_EXHAUSTED && !this.isOverloaded;
+    return this.status === status.RESOURCE_EXHAUSTED && !this.isOverloaded;
   }
 }
 
 export interface EtcdClientOptions {
-  /** Tried one after the other. */
+  /** URLs, tried in order. */
   readonly endpoints: readonly string[];
   readonly tls: TlsSettings;
   /** Sent with each call. */
   readonly getToken?: () => Promise<string | null>;
-  /** Instead of a token: the client signs in with it. */
+  /** An etcd user to authenticate as, instead of a token. */
   readonly user?: { readonly name: string; readonly password: string };
 }
 
-type Codecs<Request, Answer> = readonly [Message<Request>, Message<Answer>];
+type Codecs<Request, Response> = readonly [Message<Request>, Message<Response>];
 
-function frame(message: Uint8Array): Buffer {
-  const prefix = Buffer.alloc(PREFIX_BYTES);
-  prefix.writeUInt32BE(message.length, 1);
-  return Buffer.concat([prefix, message]);
+function serializerOf<T>(codec: Message<T>): (message: T) => Buffer {
+  return (message) => {
+    const { buffer, byteOffset, byteLength } = codec.encode(message);
+    return Buffer.from(buffer, byteOffset, byteLength);
+  };
 }
 
-/** The messages of a body. @throws EtcdError for one that is too long */
-async function* readMessages(stream: ClientHttp2Stream): AsyncGenerator<Buffer, void, void> {
-  let pieces: Buffer[] = [];
-  let bytes = 0;
-  let wanted = PREFIX_BYTES;
-  for await (const received of stream) {
-    const piece: Buffer = received;
-    pieces.push(piece);
-    bytes += piece.length;
-    while (bytes >= wanted) {
-      const all = Buffer.concat(pieces);
-      const end = PREFIX_BYTES + all.readUInt32BE(1);
-      if (end > MESSAGE_BYTES_MAX) {
-        throw new EtcdError(STATUS_RESOURCE_EXHAUSTED, `the response has ${end} bytes`);
-      }
-      pieces = [all];
-      wanted = end;
-      if (bytes < end) break;
-      yield all.subarray(PREFIX_BYTES, end);
-      pieces = [all.subarray(end)];
-      bytes -= end;
-      wanted = PREFIX_BYTES;
+/** Converts an error of grpc-js, and returns any other error as it is. */
+function fromGrpc(error: unknown): unknown {
+  const { code, details } = Object(error);
+  if (typeof code !== "number" || typeof details !== "string") return error;
+  const isReset = code === status.INTERNAL && STREAM_RESET.test(details);
+  const message = details.replace(/\. Resolution note: $/, "");
+  return new EtcdError(isReset ? status.UNAVAILABLE : code, message, { cause: error });
+}
+
+/** Whether a retry may succeed. */
+function isTransient(error: unknown): boolean {
+  return !(error instanceof EtcdError) || TRANSIENT.has(error.status) || error.isOverloaded;
+}
+
+function createGrpcClient(endpoint: string, tls: TlsSettings): Client {
+  const { protocol, hostname, port } = new URL(endpoint);
+  const isSecure = protocol === "https:";
+  const authority = `${hostname}:${port || (isSecure ? 443 : 80)}`;
+  const target = `dns:${authority}`;
+  if (!isSecure) return new Client(target, credentials.createInsecure(), channelOptions);
+  const host = hostname.replace(/^\[|\]$/g, "");
+  const secure = credentials.createFromSecureContext(createSecureContext(tls), {
+    rejectUnauthorized: true,
+    checkServerIdentity: (_serverName, certificate) => checkServerIdentity(host, certificate),
+  });
+  // grpc-js would send an IP address as the server name, which RFC 6066 forbids and Node 26
+  // rejects. The certificate is still checked against the address.
+  const forAddress = {
+    "grpc.ssl_target_name_override": "unnamed.invalid",
+    "grpc.default_authority": authority,
+  };
+  return new Client(target, secure, { ...channelOptions, ...(isIP(host) === 0 ? {} : forAddress) });
+}
+
+/** A gRPC channel to one endpoint. Closing it also cancels its calls, which grpc-js doesn't do. */
+class Connection {
+  readonly #client: Client;
+  readonly #calls = new Set<{ cancel(): void }>();
+  readonly #connectTimer: NodeJS.Timeout;
+
+  constructor(endpoint: string, tls: TlsSettings) {
+    this.#client = createGrpcClient(endpoint, tls);
+    this.#connectTimer = setTimeout(() => {
+      const state = this.#client.getChannel().getConnectivityState(false);
+      if (state === connectivityState.CONNECTING) this.#cancelCalls();
+    }, CONNECT_MS_MAX).unref();
+  }
+
+  /** Sends no deadline, so that the server applies its own, which is shorter. */
+  call<Request, Response>(
+    method: string,
+    [requests, responses]: Codecs<Request, Response>,
+    { request, metadata }: { readonly request: Request; readonly metadata: Metadata },
+  ): Promise<Response> {
+    return new Promise((resolve, reject) => {
+      const call = this.#client.makeUnaryRequest(
+        `/${method}`,
+        serializerOf(requests),
+        (bytes) => responses.decode(bytes),
+        request,
+        metadata,
+        (error, response) => {
+          clearTimeout(timer);
+          this.#calls.delete(call);
+          if (response !== undefined) resolve(response);
+          else if (error?.details !== "Cancelled on client") reject(fromGrpc(error));
+          else reject(new EtcdError(status.UNAVAILABLE, "no response", { cause: error }));
+        },
+      );
+      const timer = setTimeout(() => call.cancel(), CALL_MS_MAX);
+      this.#calls.add(call);
+    });
+  }
+
+  async *watch(
+    request: WatchCreateRequest,
+    metadata: Metadata,
+    signal: AbortSignal,
+  ): AsyncGenerator<WatchResponse, void, void> {
+    signal.throwIfAborted();
+    const call = this.#client.makeBidiStreamRequest(
+      `/${WATCH_METHOD}`,
+      serializerOf(WatchRequest),
+      (bytes) => WatchResponse.decode(bytes),
+      metadata,
+    );
+    const cancel = (): void => call.cancel();
+    // Canceling emits an error, also after the loop has ended.
+    call.on("error", () => undefined);
+    signal.addEventListener("abort", cancel, { once: true });
+    this.#calls.add(call);
+    try {
+      call.write({ requestUnion: { $case: "createRequest", value: request } });
+      yield* call;
+    } catch (error) {
+      throw fromGrpc(error);
+    } finally {
+      signal.removeEventListener("abort", cancel);
+      this.#calls.delete(call);
+      cancel();
     }
   }
-}
 
-/** Settles when a call has ended. @throws EtcdError unless it succeeded */
-async function settle(stream: ClientHttp2Stream): Promise<void> {
-  let found: Record<string, unknown> = {};
-  const take = (headers: object): void => {
-    found = { ...found, ...headers };
-  };
-  stream.on("response", take).on("trailers", take);
-  await once(stream, "close");
-  const status = Number(found["grpc-status"] ?? STATUS_UNAVAILABLE);
-  if (status === 0) return;
-  const text = String(found["grpc-message"] ?? "the connection was lost");
-  throw new EtcdError(status, decodeURIComponent(text));
-}
-
-/** A quiet watch would never notice that the network is cut. */
-function checkAlive({ session }: ClientHttp2Stream): void {
-  const timer = setTimeout(() => session?.destroy(), PING_MS / 2);
-  session?.ping(() => clearTimeout(timer));
-}
-
-/** Another endpoint, or the same one a little later, may do better. */
-function isPassing(error: unknown): boolean {
-  return !(error instanceof EtcdError) || PASSING.has(error.status) || error.isOverloaded;
-}
-
-async function openSession(
-  endpoint: string,
-  tls: TlsSettings,
-  closed: AbortSignal,
-): Promise<ClientHttp2Session> {
-  const session = connect(endpoint, {
-    ...tls,
-    rejectUnauthorized: true,
-    settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },
-  });
-  session.on("error", () => undefined);
-  const late = AbortSignal.timeout(CONNECT_MS_MAX);
-  try {
-    await once(session, "connect", { signal: AbortSignal.any([late, closed]) });
-  } catch (error) {
-    session.destroy();
-    throw late.aborted ? new Error("it didn't respond", { cause: error }) : error;
+  close(): void {
+    clearTimeout(this.#connectTimer);
+    this.#cancelCalls();
+    this.#client.close();
   }
-  session.setLocalWindowSize(WINDOW_BYTES);
-  return session;
+
+  #cancelCalls(): void {
+    for (const call of this.#calls) call.cancel();
+  }
 }
 
 export class EtcdClient {
   readonly #options: EtcdClientOptions;
   readonly #closed = new AbortController();
-  /** How many endpoints were left. */
-  #left = 0;
-  /** All calls share it. */
-  #session: Promise<ClientHttp2Session> | null = null;
+  /** How often the client has moved to the next endpoint. */
+  #failovers = 0;
+  #connection: Connection | null = null;
   #token: string | null = null;
-  #hasWorked = false;
+  #hasSucceeded = false;
 
   constructor(options: EtcdClientOptions) {
     this.#options = options;
   }
 
-  /** One request, one response. @throws EtcdError */
-  async call<Request, Answer>(
+  /**
+   * Makes a call with one request and one response, and retries transient errors for a minute.
+   * @param method Such as `etcdserverpb.KV/Range`.
+   * @throws EtcdError
+   */
+  async call<Request, Response>(
     method: string,
-    codecs: Codecs<Request, Answer>,
+    codecs: Codecs<Request, Response>,
     request: Request,
-  ): Promise<Answer> {
+  ): Promise<Response> {
     const { endpoints, user } = this.#options;
-    const endMs = performance.now() + (this.#hasWorked ? RETRY_MS : FIRST_CALL_RETRY_MS);
-    for (let tries = 1; ; tries += 1) {
-      const left = this.#left;
+    const endMs = performance.now() + (this.#hasSucceeded ? RETRY_MS : FIRST_CALL_RETRY_MS);
+    for (let attempts = 1; ; attempts += 1) {
+      const failovers = this.#failovers;
       try {
-        return await this.#ask(method, codecs, request);
+        const metadata = await this.#authenticate();
+        const response = await this.#connect().call(method, codecs, { request, metadata });
+        this.#hasSucceeded = true;
+        return response;
       } catch (error) {
         this.#closed.signal.throwIfAborted();
-        const isSignedOut = user !== undefined && error instanceof EtcdError && error.isSignedOut;
-        const isOver = tries >= endpoints.length && performance.now() > endMs;
-        if (isOver || !(isSignedOut || isPassing(error))) throw this.#explain(method, error);
-        if (isSignedOut) this.#token = null;
-        else this.#leave(left);
+        const isExpired = user !== undefined && error instanceof EtcdError && error.isTokenExpired;
+        const isOver = attempts >= endpoints.length && performance.now() > endMs;
+        if (isOver || !(isExpired || isTransient(error))) throw this.#explain(method, error);
+        if (isExpired) this.#token = null;
+        else this.#failOver(failovers);
         await pause(RETRY_PAUSE_MS, this.#closed.signal);
       }
     }
   }
 
   /**
-   * Changes until the signal fires or the connection is lost. The caller then goes on after the
-   * last one.
-   * @throws EtcdError unless another try may do better
+   * Yields changes until the signal fires or the connection is lost. The caller then resumes after
+   * the last revision that it received.
+   * @throws EtcdError unless the error is transient
    */
   async *watch(
     request: WatchCreateRequest,
     signal: AbortSignal,
   ): AsyncGenerator<WatchResponse, void, void> {
-    const method = "etcdserverpb.Watch/Watch";
-    const left = this.#left;
+    const failovers = this.#failovers;
     try {
-      const stream = await this.#open(method, AbortSignal.any([signal, this.#closed.signal]));
-      const settled = settle(stream);
-      settled.catch(() => undefined);
-      const pings = setInterval(() => checkAlive(stream), PING_MS);
-      try {
-        const union = { $case: "createRequest", value: request } as const;
-        stream.write(frame(WatchRequest.encode({ requestUnion: union })));
-        for await (const message of readMessages(stream)) {
-          const response = WatchResponse.decode(message);
-          // The next connection signs in again.
-          if (response.canceled && SIGNED_OUT.test(response.cancelReason)) break;
-          yield response;
-        }
-      } finally {
-        clearInterval(pings);
-        stream.close();
+      const metadata = await this.#authenticate();
+      for await (const response of this.#connect().watch(request, metadata, signal)) {
+        // The next connection authenticates again.
+        if (response.canceled && TOKEN_EXPIRED.test(response.cancelReason)) break;
+        yield response;
       }
-      await settled;
     } catch (error) {
       if (signal.aborted) return;
-      if (!isPassing(error)) throw this.#explain(method, error);
+      if (!isTransient(error)) throw this.#explain(WATCH_METHOD, error);
     }
-    this.#leave(left);
+    this.#failOver(failovers);
   }
 
   close(): void {
     this.#closed.abort(new Error("the copy was stopped: run the command again to continue"));
-    this.#leave(this.#left);
+    this.#failOver(this.#failovers);
   }
 
-  async #ask<Request, Answer>(
-    method: string,
-    [requests, responses]: Codecs<Request, Answer>,
-    request: Request,
-  ): Promise<Answer> {
-    const stream = await this.#open(method, AbortSignal.timeout(CALL_MS_MAX));
-    const settled = settle(stream);
-    // What can't be read is the first reason to fail.
-    settled.catch(() => undefined);
-    stream.end(frame(requests.encode(request)));
-    let response: Answer | null = null;
-    for await (const message of readMessages(stream)) response = responses.decode(message);
-    await settled;
-    if (response === null) throw new EtcdError(STATUS_UNAVAILABLE, "there was no response");
-    this.#hasWorked = true;
-    return response;
+  /** Returns the metadata of a call. */
+  async #authenticate(): Promise<Metadata> {
+    const token = await this.#getToken();
+    const metadata = new Metadata();
+    if (token === null) return metadata;
+    // grpc-js would quote the token in its error.
+    if (!/^[ -~]*$/.test(token)) {
+      throw new EtcdError(status.UNAUTHENTICATED, "the token contains invalid characters");
+    }
+    metadata.set("token", token);
+    return metadata;
   }
 
-  async #open(method: string, signal: AbortSignal): Promise<ClientHttp2Stream> {
-    const session = await this.#connect();
-    const token = await this.#getToken(method);
-    const headers = {
-      ":method": "POST",
-      ":path": `/${method}`,
-      "content-type": "application/grpc",
-      te: "trailers",
-      ...(token === null ? {} : { token }),
-    };
-    const stream = session.request(headers, { signal });
-    // What went wrong is in how the stream ends, or in what reads it.
-    stream.on("error", () => undefined);
-    return stream;
-  }
-
-  async #getToken(method: string): Promise<string | null> {
+  async #getToken(): Promise<string | null> {
     const { user, getToken } = this.#options;
     if (getToken !== undefined) return await getToken();
-    const isSigningIn = method.endsWith("/Authenticate");
-    if (user === undefined || isSigningIn) return null;
-    this.#token ??= await this.#signIn(user);
-    return this.#token;
+    if (user === undefined || this.#token !== null) return this.#token;
+    const { token } = await this.#connect().call(
+      "etcdserverpb.Auth/Authenticate",
+      [AuthenticateRequest, AuthenticateResponse],
+      { request: user, metadata: new Metadata() },
+    );
+    this.#hasSucceeded = true;
+    this.#token = token;
+    return token;
   }
 
-  async #signIn(user: { readonly name: string; readonly password: string }): Promise<string> {
-    const codecs = [AuthenticateRequest, AuthenticateResponse] as const;
-    return (await this.#ask("etcdserverpb.Auth/Authenticate", codecs, user)).token;
-  }
-
-  async #connect(): Promise<ClientHttp2Session> {
+  #connect(): Connection {
     this.#closed.signal.throwIfAborted();
-    this.#session ??= openSession(this.#endpoint, this.#options.tls, this.#closed.signal);
-    const opened = this.#session;
-    const session = await opened;
-    if (!session.closed && !session.destroyed) return session;
-    // The server takes no more calls on it, but a watch may go on there.
-    if (this.#session === opened) this.#session = null;
-    return await this.#connect();
+    this.#connection ??= new Connection(this.#endpoint, this.#options.tls);
+    return this.#connection;
   }
 
   get #endpoint(): string {
     const { endpoints } = this.#options;
-    return endpoints[this.#left % endpoints.length] ?? "";
+    return endpoints[this.#failovers % endpoints.length] ?? "";
   }
 
-  /** @param left as it was when a call began: another one that failed may have been quicker */
-  #leave(left: number): void {
-    if (left !== this.#left) return;
-    this.#left += 1;
-    this.#session?.then(
-      (session) => session.destroy(),
-      () => undefined,
-    );
-    this.#session = null;
+  /** @param failovers As of the failed call's start. Another call may have failed over since. */
+  #failOver(failovers: number): void {
+    if (failovers !== this.#failovers) return;
+    this.#failovers += 1;
+    this.#connection?.close();
+    this.#connection = null;
     this.#token = null;
   }
 
   #explain(method: string, error: unknown): Error {
     const call = method.slice(method.lastIndexOf("/") + 1);
     const text = error instanceof Error ? error.message : String(error);
-    const status = error instanceof EtcdError ? error.status : STATUS_UNAVAILABLE;
-    return new EtcdError(status, `${call} at ${this.#endpoint}: ${text}`, { cause: error });
+    const code = error instanceof EtcdError ? error.status : status.UNAVAILABLE;
+    return new EtcdError(code, `${call} at ${this.#endpoint}: ${text}`, { cause: error });
   }
 }

@@ -207,7 +207,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   if (flags.dryRun === true) {
     const naming = { name: `${name}-recovery-${clusterId.slice(0, 8)}` };
     const manifest = manifestOf(cluster, skipped, naming);
-    await session.print(manifest, toYaml(manifest).trimEnd());
+    await session.print(manifest, (await toYaml(manifest)).trimEnd());
     return null;
   }
   await confirm(session, flags, `Recover the KVCluster ${namespace}/${name}?`);

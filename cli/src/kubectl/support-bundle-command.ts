@@ -187,7 +187,7 @@ async function write(
     try {
       const found = await Promise.race([contents(), stopped]);
       signal.throwIfAborted();
-      const plain = typeof found === "string" ? found : toYaml(redactObject(found));
+      const plain = typeof found === "string" ? found : await toYaml(redactObject(found));
       await mkdir(dirname(join(directory, path)), { recursive: true });
       await writeFile(join(directory, path), redactText(plain, secrets));
       if (session.isTerminal && !session.wantsDocuments) await session.note(`  ${path}`);

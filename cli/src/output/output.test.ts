@@ -48,14 +48,17 @@ test("on a terminal, a list is a table that fits, in bold unless colors are unwa
   assert.ok(bold.out.startsWith("\u001b[1mREVISION"));
 });
 
-test("YAML says what JSON says", () => {
+test("YAML says what JSON says", async () => {
   const document = {
     ...{ text: "a b: c", date: "2026-01-01", no: "no", number: "1", empty: {}, none: null },
     ...{ list: [{ a: 1, b: [true, "x"] }, [], "- y"], "odd: name": { c: "line\nbreak" } },
+    ...{ octal: "0o17", time: "1:30", "\u202e": "\u200d", tab: "\ta\t" },
   };
-  assert.deepEqual(parse(toYaml(document)), document);
-  assert.deepEqual(parse(toYaml([])), []);
-  assert.equal(toYaml({ a: [{ b: "c", d: 1 }] }), "a:\n  - b: c\n    d: 1\n");
+  for (const version of ["1.1", "1.2"] as const) {
+    assert.deepEqual(parse(await toYaml(document), { version }), document);
+  }
+  assert.deepEqual(parse(await toYaml([])), []);
+  assert.equal(await toYaml({ a: [{ b: "c", d: 1 }] }), "a:\n  - b: c\n    d: 1\n");
 });
 
 test("no key and no value can command a terminal, in any format", async () => {
