@@ -2,24 +2,26 @@
 
 import { KVClientError } from "@kvcluster/client/internal";
 import { Command, CommanderError, Option } from "commander";
-import { addAuditCommands } from "./commands/audit.ts";
-import { addBenchCommand } from "./commands/bench.ts";
 import { addCanICommand } from "./commands/can-i.ts";
-import { addCheckCommand } from "./commands/check.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addContextCommands } from "./commands/context.ts";
 import { addDataCommands } from "./commands/data.ts";
 import { addEditCommand } from "./commands/edit.ts";
-import { addEncryptionCommand } from "./commands/encryption.ts";
+import { addEncryptionCommands, addWrapKeysCommand } from "./commands/encryption.ts";
 import { addInspectCommands } from "./commands/inspect.ts";
 import { addKeyCommands } from "./commands/key-value.ts";
+import {
+  addAuditCommands,
+  addBenchCommand,
+  addCheckCommand,
+  addCopyEtcdCommand,
+  addPeerCertsCommand,
+} from "./commands/lazy.ts";
 import { addLeaseCommands } from "./commands/lease.ts";
 import { addLockCommands, assertSeparated } from "./commands/lock.ts";
-import { addPeerCertsCommand } from "./commands/peer-certs.ts";
 import { addSnapshotCommands } from "./commands/snapshot.ts";
 import { addTokenCommand } from "./commands/token.ts";
 import { addTopCommand } from "./commands/top.ts";
-import { addCopyEtcdCommand } from "./copy-etcd/command.ts";
 import { EXIT_CODES_HELP, exitCodeOf, exitCodes, UsageError } from "./exit-codes.ts";
 import { version } from "./installed.ts";
 import { addLoginCommands } from "./login/login-command.ts";
@@ -93,6 +95,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   addPeerCertsCommand(program, streams);
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);
+  addWrapKeysCommand(program, streams);
   addCopyEtcdCommand(program, streams);
   addAuditCommands(program, streams);
   addContextCommands(program, streams);
@@ -111,7 +114,7 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
   addLeaseCommands(program, streams);
   addClusterCommands(program, streams);
   addCheckCommand(program, streams);
-  addEncryptionCommand(program, streams);
+  addEncryptionCommands(program, streams);
   addTopCommand(program, streams);
   addBenchCommand(program, streams);
   addCanICommand(program, streams);

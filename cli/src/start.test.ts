@@ -71,7 +71,7 @@ test("kv get loads what a request needs, and nothing else", async () => {
   const { packages, bytes, ofNode } = await loadedBy(["get", "a"], env);
   assert.deepEqual(node.received, ["GET /v1/kv/a"]);
   // Of typebox, only what compiled schemas call.
-  assert.deepEqual(packages, ["commander", "typebox", "undici"]);
+  assert.deepEqual(packages, ["commander", "eventsource-parser", "typebox", "undici"]);
   const unused = ["child_process", "crypto", "http2", "https", "tls", "zlib"];
   assert.deepEqual(
     unused.filter((name) => ofNode.has(name)),

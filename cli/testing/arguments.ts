@@ -93,7 +93,7 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   history: [[key, "--limit", count, "--revision", count]],
   status: [[]],
   check: [[]],
-  keys: [[]],
+  "encryption status": [[]],
   bench: [
     ["--time", slot("name", "1s"), "--count", count, "--bytes", slot("count", "5000")],
     ["--clients", count, "--size", count],
@@ -162,7 +162,7 @@ export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])
   "snapshot inspect": [[file]],
   "snapshot verify": [[backup, "--key-ring", ring]],
   "snapshot salvage": [[slot("name", join(directory, "survivor")), file]],
-  "wrap-keys": [[ring, "--key-service", slot("name", join(directory, "socket"))]],
+  "encryption wrap-keys": [[ring, "--key-service", slot("name", join(directory, "socket"))]],
   "snapshot restore": [
     [backup, "--config", slot("name", configFile), "--bump-revision", count],
     [backup, "--config", configFile, "--result-file", slot("name", join(directory, "result"))],

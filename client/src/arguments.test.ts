@@ -167,6 +167,8 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
     [null, call],
   ],
   "admin.access": onlyOptions,
+  "admin.security": onlyOptions,
+  "admin.history": [[options], [{ everyMs: slot("duration", 5_000), sinceMs: 0, ...call }]],
   "admin.accessRules": [
     [options],
     [{ verb: slot("type", "write"), key, as: slot("body", { sub: "anna" }), ...call }],

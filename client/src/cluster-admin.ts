@@ -6,6 +6,8 @@ import type {
   AddMemberResponse,
   ChangeResponse,
   Claims,
+  ClusterHistory,
+  ClusterSecurity,
   JoinBody,
   LeaderResponse,
   MemberAddressesBody,
@@ -28,6 +30,8 @@ import {
   decodeAccessRules,
   decodeAddMember,
   decodeChange,
+  decodeClusterHistory,
+  decodeClusterSecurity,
   decodeIdentity,
   decodeLeader,
 } from "./http/decode-documents.ts";
@@ -43,6 +47,10 @@ function memberRule(member: unknown): string | null {
   const isId = Number.isSafeInteger(member) && Number(member) >= 1;
   const isName = typeof member === "string" && MEMBER_NAME_PATTERN.test(member);
   return isId || isName ? null : "a member's id or name";
+}
+
+function timeRule(time: unknown): string | null {
+  return Number.isSafeInteger(time) && Number(time) >= 0 ? null : "milliseconds since 1970";
 }
 
 function memberPath(member: MemberRef): string {
@@ -239,6 +247,33 @@ export class ClusterAdmin {
     return decodeAccessRules(
       await this.#requester.send({ kind: "read", method: "GET", path }, options),
     );
+  }
+
+  /**
+   * Returns the recent metrics of all members, such as request rates and fsync times. Members that
+   * didn't respond are listed in `silent`. Needs the `admin` verb.
+   *
+   * @param options.everyMs The sampling interval: 5,000 (the default), 120,000 or 1,800,000.
+   * @param options.sinceMs Returns only samples after this time, in milliseconds since 1970.
+   */
+  async history(
+    options: CallOptions & { readonly everyMs?: number; readonly sinceMs?: number } = {},
+  ): Promise<ClusterHistory> {
+    const call = callOptionsOf(options, { everyMs: durationRule, sinceMs: timeRule });
+    const { everyMs = 5_000, sinceMs = 0 } = options;
+    const path = `/v1/cluster/history?every=${everyMs}&since=${sinceMs}`;
+    return decodeClusterHistory(
+      await this.#requester.send({ kind: "read", method: "GET", path }, call),
+    );
+  }
+
+  /**
+   * Returns each member's clock, certificates, encryption keys and audit log status. Members that
+   * didn't respond are listed in `silent`. Needs the `admin` verb.
+   */
+  async security(options: CallOptions = {}): Promise<ClusterSecurity> {
+    const call = { kind: "read", method: "GET", path: "/v1/cluster/security" } as const;
+    return decodeClusterSecurity(await this.#requester.send(call, options));
   }
 
   #post(path: string, body: object | null, options: CallOptions): Promise<HttpResponse> {

@@ -5,8 +5,6 @@
  */
 export { createTokenSource, withoutLineBreak } from "./credentials.ts";
 export { fromBase64, textOf, toBase64 } from "./encoding.ts";
-export { describeRotation, describeUse, keyUses } from "./encryption-keys.ts";
 export { KVClientError, UnknownOutcomeError } from "./errors.ts";
 export { secure } from "./http/secure.ts";
-export { type Operated, operatedBy } from "./operated.ts";
 export { pause, TIMER_MS_MAX } from "./pause.ts";

@@ -4,11 +4,9 @@
  */
 import { randomBytes } from "node:crypto";
 import type { KVStoreClient } from "@kvcluster/client";
-import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
-import { actionOf, type Session } from "../session.ts";
+import type { Session } from "../session.ts";
 import { parseCount, parseDuration } from "../settings.ts";
-import type { CliStreams } from "../streams.ts";
 import { withStops } from "./lock.ts";
 
 /** Keys of the lease, which can only have as much as the store can delete at once. */
@@ -136,7 +134,7 @@ async function measureAll(
   return { put, get };
 }
 
-async function bench(
+export async function bench(
   session: Session,
   _words: readonly string[],
   flags: BenchFlags,
@@ -164,18 +162,4 @@ async function bench(
     ]);
     await session.printTable([["", "REQUESTS", "PER SECOND", "P50", "P99", "MAX"], ...rows]);
   });
-}
-
-export function addBenchCommand(program: Command, streams: CliStreams): void {
-  program
-    .command("bench")
-    .description("measure how fast the cluster writes and reads; others wait longer meanwhile")
-    .option("--time <time>", "time limit for puts, and again for gets", "5s")
-    .option("--count <n>", "at most n requests of each kind", "100000")
-    .option("--bytes <n>", "write at most n bytes", "67108864")
-    .option("--clients <n>", "requests at the same time", "32")
-    .option("--size <bytes>", "of a value", "256")
-    .option("--yes", "without asking on a terminal")
-    .addHelpText("after", "\nExample:\n  kv bench --clients 1       latency without a queue")
-    .action(actionOf(streams, bench));
 }

@@ -1,94 +1,200 @@
-/** `kv check`: asks all members how they are, and says what to do. */
-
+/**
+ * `kv check`: queries all members, applies the health rules that the console also uses, and reports
+ * what it couldn't check.
+ */
 import type { KVStoreClient } from "@kvcluster/client";
-import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
-import type { Command } from "commander";
-import { actionOf, createClient, type Session } from "../session.ts";
-import type { CliStreams } from "../streams.ts";
-import { atEach, messageOf, throwWhenAllFailed } from "./cluster.ts";
-import { diagnose, type EndpointReport, type Finding, unaskedMembers } from "./diagnosis.ts";
+import {
+  type Finding,
+  findAccessProblems,
+  findClusterProblems,
+  findSecurityProblems,
+  operatedBy,
+  type Severity,
+  sortFindings,
+} from "@kvcluster/client/health";
+import type {
+  AccessRules,
+  ClusterHistory,
+  ClusterMember,
+  ClusterSecurity,
+} from "@kvcluster/protocol";
+import { createClient, type Session } from "../session.ts";
+import {
+  atEach,
+  type EndpointStatus,
+  fetchStatus,
+  messageOf,
+  throwWhenAllFailed,
+} from "./cluster.ts";
 
 const RUNBOOKS = "docs/operations/runbooks";
 const styles = { critical: "red", warning: "yellow", unknown: "yellow", advice: "dim" } as const;
-
-/** From outside, their addresses often lead nowhere. */
+/** The addresses that members advertise are often unreachable from outside. */
 const MEMBER_ATTEMPTS_MAX = 3;
+const SAMPLE_MS = 5_000;
+/** More than the rules need, in case this machine's clock is ahead. */
+const HISTORY_MS = 600_000;
 
-/** The exit code says it, too, for scripts and timers. */
-class UnhealthyError extends Error {
-  override readonly name = "UnhealthyError";
+export interface EndpointReport {
+  readonly endpoint: string;
+  /** The member that advertises this address. Absent if the user gave the endpoint. */
+  readonly member?: string;
+  readonly response: EndpointStatus | null;
+  /** Why there is no response. */
+  readonly error: string;
 }
 
-async function ask(
-  client: KVStoreClient,
-): Promise<{ readonly cluster: ClusterStatus; readonly node: NodeStatus }> {
-  return {
-    cluster: await client.cluster(),
-    node: await client.status(),
-  };
+export interface Observations {
+  readonly reports: readonly EndpointReport[];
+  readonly history: ClusterHistory;
+  readonly security: ClusterSecurity;
+  readonly rules: AccessRules;
 }
 
-async function askEach(session: Session): Promise<EndpointReport[]> {
-  const outcomes = await atEach(session, ask);
+function responsesOf(reports: readonly EndpointReport[]): readonly EndpointStatus[] {
+  return reports.flatMap(({ response }) => response ?? []);
+}
+
+export function leaderResponse(reports: readonly EndpointReport[]): EndpointStatus | null {
+  return responsesOf(reports).find(({ cluster }) => cluster.node.role === "leader") ?? null;
+}
+
+/** Members that haven't responded, except those that the leader reports as unreachable. */
+function missingMembers(reports: readonly EndpointReport[]): readonly ClusterMember[] {
+  const responses = responsesOf(reports);
+  const members = responses.flatMap(({ cluster }) => cluster.members);
+  const isUnreachable = (name: string): boolean =>
+    members.some((member) => member.name === name && member.healthy === false);
+  // Behind a load balancer, the two parts of a response may come from different nodes.
+  const hasResponded = (name: string): boolean =>
+    responses.some(({ cluster, node }) => cluster.node.name === name && node.name === name);
+  return [...new Map(members.map((member) => [member.name, member])).values()].filter(
+    ({ name }) => !isUnreachable(name) && !hasResponded(name),
+  );
+}
+
+async function queryMember(session: Session, member: ClusterMember): Promise<EndpointReport> {
+  const { limits, ...options } = session.clientOptions;
+  const source = { endpoint: member.clientAddress, member: member.name };
+  try {
+    await using client = await createClient({
+      ...options,
+      endpoints: member.clientAddress,
+      limits: { ...limits, attemptsMax: MEMBER_ATTEMPTS_MAX },
+    });
+    return { ...source, response: await fetchStatus(client), error: "" };
+  } catch (error) {
+    return { ...source, response: null, error: messageOf(error) };
+  }
+}
+
+/** Gets the status of every endpoint, and then of the members that weren't among them. */
+export async function queryAll(session: Session): Promise<readonly EndpointReport[]> {
+  const outcomes = await atEach(session, fetchStatus);
   throwWhenAllFailed(outcomes);
-  return outcomes.map(({ endpoint, result }) =>
+  const given = outcomes.map(({ endpoint, result }) =>
     result.status === "fulfilled"
       ? { endpoint, response: result.value, error: "" }
       : { endpoint, response: null, error: messageOf(result.reason) },
   );
+  const others = missingMembers(given).map((member) => queryMember(session, member));
+  return [...given, ...(await Promise.all(others))];
 }
 
-/** The members that no endpoint has responded for, at the addresses that they announce. */
-async function askMembers(
-  session: Session,
-  reports: readonly EndpointReport[],
-): Promise<readonly EndpointReport[]> {
-  const { limits, ...options } = session.clientOptions;
-  const own = { ...limits, attemptsMax: MEMBER_ATTEMPTS_MAX };
-  return await Promise.all(
-    unaskedMembers(reports).map(async ({ name: member, clientAddress: endpoint }) => {
-      try {
-        await using client = await createClient({ ...options, endpoints: endpoint, limits: own });
-        return { endpoint, member, response: await ask(client), error: "" };
-      } catch (error) {
-        return { endpoint, member, response: null, error: messageOf(error) };
-      }
-    }),
-  );
+async function queryDetails({ admin }: KVStoreClient): Promise<Omit<Observations, "reports">> {
+  // One at a time: a node limits how many requests to the other members run at once.
+  return {
+    rules: await admin.accessRules(),
+    history: await admin.history({ everyMs: SAMPLE_MS, sinceMs: Date.now() - HISTORY_MS }),
+    security: await admin.security(),
+  };
 }
 
-/** Every endpoint, and every member. */
-export async function askAll(session: Session): Promise<readonly EndpointReport[]> {
-  const named = await askEach(session);
-  return [...named, ...(await askMembers(session, named))];
+function findUnreachableEndpoints(reports: readonly EndpointReport[]): readonly Finding[] {
+  return reports
+    .filter(({ response, member }) => response === null && member === undefined)
+    .map(({ endpoint, error }) => ({
+      severity: "warning",
+      message: `The endpoint ${endpoint} doesn't respond`,
+      impact: error,
+      remedy: "Start the node, or check the network. If it stopped, its last log line says why.",
+    }));
+}
+
+function findUncheckedMembers(reports: readonly EndpointReport[]): readonly Finding[] {
+  const missing = missingMembers(reports);
+  const hasLeader = responsesOf(reports).some(({ cluster }) => cluster.leader !== null);
+  const isLeaderMissing = hasLeader && leaderResponse(reports) === null;
+  if (missing.length === 0 && !isLeaderMissing) return [];
+  const errors = missing.map(({ name }) => {
+    const error = reports.find((report) => report.member === name)?.error;
+    return `${name} didn't respond${error === undefined ? "" : ` (${error})`}.`;
+  });
+  if (isLeaderMissing) errors.push("Only the leader knows the health of the members.");
+  const operated = operatedBy(missing);
+  return [
+    {
+      severity: "unknown",
+      message: "Some members couldn't be checked",
+      impact: errors.join(" "),
+      remedy:
+        operated === null
+          ? "Run kv check inside the cluster's network, or list all nodes in --endpoints."
+          : `Run kubectl kv check ${operated.name} --namespace=${operated.namespace}`,
+    },
+  ];
+}
+
+/** Members that respond to `kv`, but not to the node that collects their details. */
+function findMissingDetails({ reports, history, security }: Observations): readonly Finding[] {
+  const responding = new Set(responsesOf(reports).map(({ node }) => node.name));
+  const silent = new Map([...history.silent, ...security.silent].map((one) => [one.name, one.why]));
+  return [...silent]
+    .filter(([name]) => responding.has(name))
+    .map(([name, why]) => ({
+      severity: "unknown",
+      message: `The disk, certificates and audit log of ${name} couldn't be checked`,
+      impact: `Another member couldn't query it: ${why}.`,
+      remedy: "Check the connections between the members, and run the check again.",
+    }));
+}
+
+/** Returns all findings, the most severe first. */
+export function diagnose(observed: Observations): readonly Finding[] {
+  const { reports, history, security, rules } = observed;
+  const responses = responsesOf(reports);
+  const leader = leaderResponse(reports);
+  const best = leader ?? responses.find(({ cluster }) => cluster.leader !== null) ?? responses[0];
+  const findings = [...findUnreachableEndpoints(reports), ...findUncheckedMembers(reports)];
+  if (best === undefined) return findings;
+  const pendingChanges = leader?.node.pendingChanges ?? [];
+  return sortFindings([
+    ...findings,
+    ...findMissingDetails(observed),
+    ...findClusterProblems({ status: best.cluster, history, pendingChanges }),
+    ...findSecurityProblems(security, operatedBy(best.cluster.members)),
+    ...findAccessProblems(rules),
+  ]);
 }
 
 async function printFinding(session: Session, finding: Finding): Promise<void> {
-  const { severity, message, remedy, runbook } = finding;
+  const { severity, message, impact, remedy, command, runbook } = finding;
   await session.printLine(`${session.paint(styles[severity], severity)}: ${message}`);
-  await session.printLine(`  ${remedy}`);
-  if (runbook !== undefined) await session.printLine(`  More: ${RUNBOOKS}/${runbook}.md`);
+  await session.printLine(`  ${impact}\n  ${remedy}`);
+  if (command !== undefined) await session.printLine(`  Command: ${command}`);
+  if (runbook !== undefined) await session.printLine(`  Runbook: ${RUNBOOKS}/${runbook}.md`);
 }
 
-async function check(session: Session): Promise<void> {
-  const reports = await askAll(session);
-  const rules = await session.withClient(({ admin }) => admin.accessRules());
-  const findings = diagnose(reports, Date.now(), rules);
+export async function check(session: Session): Promise<void> {
+  const reports = await queryAll(session);
+  const findings = diagnose({ reports, ...(await session.withClient(queryDetails)) });
   if (session.wantsDocuments) await session.printDocument(findings);
   else for (const finding of findings) await printFinding(session, finding);
-  const countOf = (...severities: readonly Finding["severity"][]): number =>
+  const countOf = (...severities: readonly Severity[]): number =>
     findings.filter(({ severity }) => severities.includes(severity)).length;
   const urgent = countOf("critical", "warning");
-  if (urgent > 0) throw new UnhealthyError(`problems found: ${urgent}`);
-  if (countOf("unknown") > 0) throw new UnhealthyError("the check is incomplete");
-  if (!session.wantsDocuments)
-    await session.printLine(session.paint("green", "No problems found."));
-}
-
-export function addCheckCommand(program: Command, streams: CliStreams): void {
-  program
-    .command("check")
-    .description("find problems of the cluster, and say what to do about them")
-    .addHelpText("after", "\nExample:\n  kv check || page-somebody")
-    .action(actionOf(streams, check));
+  if (urgent > 0) throw new Error(`problems found: ${urgent}`);
+  if (countOf("unknown") > 0) throw new Error("the check is incomplete");
+  if (session.wantsDocuments) return;
+  await session.printLine(session.paint("green", "No problems found."));
 }

@@ -46,9 +46,13 @@ export function messageOf(reason: unknown): string {
   return reason instanceof Error ? reason.message : String(reason);
 }
 
-interface EndpointStatus {
+export interface EndpointStatus {
   readonly cluster: ClusterStatus;
   readonly node: NodeStatus;
+}
+
+export async function fetchStatus(client: KVStoreClient): Promise<EndpointStatus> {
+  return { cluster: await client.cluster(), node: await client.status() };
 }
 
 interface StatusFlags {
@@ -60,13 +64,7 @@ async function status(
   _words: readonly string[],
   flags: StatusFlags,
 ): Promise<void> {
-  const outcomes = await atEach(
-    session,
-    async (client): Promise<EndpointStatus> => ({
-      cluster: await client.cluster(),
-      node: await client.status(),
-    }),
-  );
+  const outcomes = await atEach(session, fetchStatus);
   throwWhenAllFailed(outcomes);
   const responded = outcomes.flatMap(({ result }) =>
     result.status === "fulfilled" ? [result.value] : [],

@@ -1,22 +1,23 @@
-/** `kv keys`: the encryption keys, how far a rotation is, and which keys can be deleted. */
-
-import { describeRotation, describeUse, KVClientError, keyUses } from "@kvcluster/client/internal";
+/** `kv encryption`: the keys that encrypt stored values, and their rotation. */
+import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { escapeControls } from "../output/yaml.ts";
 import { actionOf, type Session } from "../session.ts";
+import { assertNamed } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
-import { askAll } from "./check.ts";
+import { runSnapshotTool } from "./snapshot.ts";
 
-async function showKeys(session: Session): Promise<void> {
-  const responses = (await askAll(session)).flatMap(({ response }) => response ?? []);
-  const leading = responses.find(({ cluster }) => cluster.node.role === "leader");
-  if (leading === undefined) {
+async function showStatus(session: Session): Promise<void> {
+  const { describeRotation, describeUse, keyUses } = await import("@kvcluster/client/health");
+  const { leaderResponse, queryAll } = await import("./check.ts");
+  const leader = leaderResponse(await queryAll(session));
+  if (leader === null) {
     throw new KVClientError("NO_LEADER", {
-      message: "only the leader knows who needs which key, and it doesn't respond",
+      message: "the leader doesn't respond, and only it knows which keys are still needed",
       retryable: true,
     });
   }
-  const { node } = leading;
+  const { node } = leader;
   if (session.wantsDocuments) return await session.printDocument(node.encryption ?? null);
   const rows = keyUses(node).map((key) => [key.id, describeUse(key)]);
   await session.printTable([["KEY", "USE"], ...rows]);
@@ -24,10 +25,36 @@ async function showKeys(session: Session): Promise<void> {
   if (rotation !== null) await session.printLine(escapeControls(rotation));
 }
 
-export function addEncryptionCommand(program: Command, streams: CliStreams): void {
+/** Always prints a document, because the output is meant for a file. */
+async function wrapKeys(
+  session: Session,
+  [ring = ""]: readonly string[],
+  flags: { readonly keyService: string },
+): Promise<void> {
+  assertNamed("--key-service", flags.keyService);
+  const words = [ring, "--key-service", flags.keyService];
+  await session.printDocument(await runSnapshotTool(session, words, "wrap"));
+}
+
+export function addEncryptionCommands(program: Command, streams: CliStreams): void {
   program
-    .command("keys")
-    .description("show the encryption keys, and which ones can be deleted from the key ring")
-    .addHelpText("after", "\nBackups need the keys of their time: keep those elsewhere.")
-    .action(actionOf(streams, showKeys));
+    .command("encryption")
+    .description("manage the keys that encrypt stored values")
+    .command("status")
+    .description("show the encryption keys, the progress of a rotation, and which can be deleted")
+    .addHelpText(
+      "after",
+      "\nA backup needs the keys that were in use when it was saved. Keep them.",
+    )
+    .action(actionOf(streams, showStatus));
+}
+
+/** Separate from `addEncryptionCommands`, because it needs a node's files instead of a cluster. */
+export function addWrapKeysCommand(program: Command, streams: CliStreams): void {
+  program.commands
+    .find((command) => command.name() === "encryption")
+    ?.command("wrap-keys <ring>")
+    .description("encrypt the keys of a key ring with a key service, and print the new key ring")
+    .requiredOption("--key-service <socket>", "Unix socket of a Kubernetes KMS v2 plugin")
+    .action(actionOf(streams, wrapKeys));
 }

@@ -8,12 +8,10 @@ import { existsSync } from "node:fs";
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { CertificatePair } from "@kvcluster/certificates";
-import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
 import { alignColumns } from "../output/table.ts";
-import { actionOf, type Session } from "../session.ts";
+import type { Session } from "../session.ts";
 import { assertNamed, parseDuration } from "../settings.ts";
-import type { CliStreams } from "../streams.ts";
 
 const CA_DAYS = 3_650;
 const DAY_SECONDS = 86_400;
@@ -139,7 +137,11 @@ async function issue(ca: Ca, node: string, flags: Flags & { days: number }): Pro
   return expiryOf(pair.cert);
 }
 
-async function peerCerts(session: Session, words: readonly string[], flags: Flags): Promise<void> {
+export async function peerCerts(
+  session: Session,
+  words: readonly string[],
+  flags: Flags,
+): Promise<void> {
   const names = [...new Set(words)];
   const days = parseDuration(flags.ttl, "--ttl") / DAY_SECONDS;
   checkArguments(names, flags);
@@ -160,15 +162,4 @@ async function peerCerts(session: Session, words: readonly string[], flags: Flag
     `Keep ${caFiles.keyFile} away from the nodes. You need it to add nodes and to renew.`,
   ];
   await session.print({ cluster: ca.cluster, caFile, isNewCa, nodes }, text.join("\n"));
-}
-
-export function addPeerCertsCommand(program: Command, streams: CliStreams): void {
-  program
-    .command("peer-certs <node...>")
-    .description("issue certificates for nodes that you start by hand; the first run creates a CA")
-    .requiredOption("--dir <directory>", "where the CA and the certificates are kept")
-    .option("--cluster <name>", `name of the cluster, for a new CA (default: ${DEFAULT_CLUSTER})`)
-    .option("--ttl <time>", "how long the certificates are valid: 12h, 90d", "365d")
-    .option("--renew", "replace the nodes' certificates and keep their keys")
-    .action(actionOf(streams, peerCerts));
 }

@@ -1,4 +1,4 @@
-/** `kv snapshot`: backups, from the cluster to a file and back. `kv wrap-keys`: their keys. */
+/** `kv snapshot`: backups, from the cluster to a file and back. */
 import { type ChildProcess, execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
@@ -60,7 +60,7 @@ function inputOf({ stdin }: ChildProcess): Writable {
 }
 
 /** Runs the node's program. @returns the document that it prints */
-async function askTool(
+export async function runSnapshotTool(
   session: Session,
   words: readonly string[],
   command: "inspect" | "verify" | "salvage" | "restore" | "wrap",
@@ -78,9 +78,9 @@ async function askTool(
   return JSON.parse(stdout);
 }
 
-async function useTool(...asked: Parameters<typeof askTool>): Promise<void> {
+async function useTool(...asked: Parameters<typeof runSnapshotTool>): Promise<void> {
   const [session] = asked;
-  const document = await askTool(...asked);
+  const document = await runSnapshotTool(...asked);
   if (session.wantsDocuments) return await session.printDocument(document);
   await session.printFields(fieldsOf(document));
 }
@@ -100,17 +100,6 @@ function salvage(
   flags: { readonly dryRun?: boolean },
 ): Promise<void> {
   return useTool(session, flags.dryRun === true ? [...words, "--dry-run"] : words, "salvage");
-}
-
-/** Not as a table for people: it's meant for a file. */
-async function wrapKeys(
-  session: Session,
-  [ring = ""]: readonly string[],
-  flags: { readonly keyService: string },
-): Promise<void> {
-  assertNamed("--key-service", flags.keyService);
-  const words = [ring, "--key-service", flags.keyService];
-  await session.printDocument(await askTool(session, words, "wrap"));
 }
 
 export function addSnapshotCommands(program: Command, streams: CliStreams): void {
@@ -137,9 +126,4 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
     .description("write a backup of a stopped member, with every entry in its log applied")
     .option("--dry-run", "only report what the directory contains")
     .action(actionOf(streams, salvage));
-  program
-    .command("wrap-keys <ring>")
-    .description("encrypt the keys of a key ring with a key service, and print the new key ring")
-    .requiredOption("--key-service <socket>", "Unix socket of a Kubernetes KMS v2 plugin")
-    .action(actionOf(streams, wrapKeys));
 }

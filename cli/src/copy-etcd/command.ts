@@ -2,14 +2,14 @@
 import { readFile } from "node:fs/promises";
 import type { TlsSettings } from "@kvcluster/client";
 import { createTokenSource } from "@kvcluster/client/internal";
-import type { Command } from "commander";
 import { type Stops, withStops } from "../commands/lock.ts";
 import { UsageError } from "../exit-codes.ts";
 import { Progress } from "../output/progress.ts";
-import { actionOf, type Session, show } from "../session.ts";
-import { type CliStreams, write } from "../streams.ts";
-import type { EtcdClientOptions } from "./etcd-client.ts";
-import type { Compared, EtcdCopy } from "./etcd-copy.ts";
+import { type Session, show } from "../session.ts";
+import { write } from "../streams.ts";
+import { EtcdClient, type EtcdClientOptions } from "./etcd-client.ts";
+import { type Compared, EtcdCopy } from "./etcd-copy.ts";
+import { rangeOfPrefix } from "./etcd-keys.ts";
 
 interface CopyFlags {
   readonly prefix: string;
@@ -69,16 +69,11 @@ async function targetOptions(
   return { endpoints, tls, getToken: () => tokens.token() };
 }
 
-async function copyEtcd(
+export async function copyEtcd(
   session: Session,
   [from = "", to = ""]: readonly string[],
   flags: CopyFlags,
 ): Promise<void> {
-  const [{ EtcdClient }, { EtcdCopy }, { rangeOfPrefix }] = await Promise.all([
-    import("./etcd-client.ts"),
-    import("./etcd-copy.ts"),
-    import("./etcd-keys.ts"),
-  ]);
   const source = new EtcdClient(await sourceOptions(from, flags));
   const target = new EtcdClient(await targetOptions(to, flags, session));
   const progress = new Progress(session, "compared");
@@ -172,22 +167,4 @@ async function report(session: Session, compared: Compared): Promise<void> {
   await showLine(session, "");
   await session.print(document, describe(compared));
   if (additional > 0) throw new Error(describeOthers(compared));
-}
-
-export function addCopyEtcdCommand(program: Command, streams: CliStreams): void {
-  program
-    .command("copy-etcd <from> <to>")
-    .description(
-      "copy keys, values and leases from an etcd to a KVCluster, and compare them at the end.\n" +
-        "Both are URLs of etcd's API, several with commas. Run it again to continue.",
-    )
-    .option("--prefix <prefix>", "only keys that start with this", "")
-    .option("--follow", "then copy changes as they happen, until Ctrl-C")
-    .option("--delete-others", "delete keys that only the target has")
-    .option("--from-user-file <file>", "NAME:PASSWORD for the source")
-    .option("--from-ca-file <file>", "certificate authorities of the source, PEM")
-    .option("--from-cert-file <file>", "client certificate for the source, PEM")
-    .option("--from-key-file <file>", "its private key, PEM")
-    .option("--to-user-file <file>", "NAME:PASSWORD, for an etcd instead of a KVCluster")
-    .action(actionOf(streams, copyEtcd));
 }

@@ -21,7 +21,9 @@ function respond(stream: ServerHttp2Stream): void {
 async function serve(t: TestContext, host: string, onCall = respond): Promise<number> {
   const certificate = await issueCertificate(ca, [host], validForDays(1));
   const server = createSecureServer({ ...certificate, ca: ca.cert, requestCert: true });
-  server.on("stream", (stream) => onCall(stream.on("error", () => undefined).resume()));
+  server.on("stream", (stream: ServerHttp2Stream) =>
+    onCall(stream.on("error", () => undefined).resume()),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => void server.close());
   return Object(server.address()).port;

@@ -11,9 +11,13 @@ import {
   type BatchResponse,
   batchResponseSchema,
   type ChangeResponse,
+  type ClusterHistory,
+  type ClusterSecurity,
   type ClusterStatus,
   type CompactResponse,
   changeResponseSchema,
+  clusterHistorySchema,
+  clusterSecuritySchema,
   clusterStatusSchema,
   compactResponseSchema,
   type DeleteResponse,
@@ -142,6 +146,14 @@ export const decodeAccess: Decode<AccessResponse> = documentOf(
   "AccessResponse",
 );
 export const decodeAccessRules: Decode<AccessRules> = documentOf(accessRulesSchema, "AccessRules");
+export const decodeClusterHistory: Decode<ClusterHistory> = documentOf(
+  clusterHistorySchema,
+  "ClusterHistory",
+);
+export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
+  clusterSecuritySchema,
+  "ClusterSecurity",
+);
 export const decodeAddMember: Decode<AddMemberResponse> = outcomeOf(
   addMemberResponseSchema,
   "AddMemberResponse",

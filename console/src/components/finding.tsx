@@ -1,46 +1,40 @@
-/** What a page found to be wrong, and what to do about it. */
-import type { Operated } from "@kvcluster/client/browser";
+/** The findings of the health rules: what is wrong, what it means for clients, and what to do. */
+import type { Finding } from "@kvcluster/client/health";
 import type { JSX } from "preact";
 import { CopyButton } from "./copy-button.tsx";
-import { Problem } from "./problem.tsx";
-import type { Tone } from "./status-sentence.tsx";
+import { Icon } from "./icon.tsx";
 
-export interface Finding {
-  readonly tone: Exclude<Tone, "ok">;
-  readonly title: string;
-  readonly effect: string;
-  readonly remedy: string;
-  readonly steps: string;
-  /** A command to copy. */
-  readonly command: string;
+function Problem({ finding }: { readonly finding: Finding }): JSX.Element {
+  const { severity, message, impact, remedy, command } = finding;
+  const tone = severity === "critical" ? "bad" : "warn";
+  return (
+    <section
+      class={`problem ${tone}`}
+      aria-label={`${tone === "bad" ? "Problem" : "Warning"}: ${message}`}
+    >
+      <Icon name={tone} tone={tone} />
+      <div>
+        <h2>{message}</h2>
+        <p>{impact}</p>
+      </div>
+      <div class="fix">
+        <h2>What to do</h2>
+        <p>{remedy}</p>
+        {command === undefined ? null : (
+          <p class="act">
+            <CopyButton text={command}>Copy {command.split(" ")[0]} command</CopyButton>
+          </p>
+        )}
+      </div>
+    </section>
+  );
 }
 
-export interface FindingsProps {
-  readonly findings: readonly Finding[];
-  /** null: no operator runs the cluster, so kubectl is of no use. */
-  readonly operated: Operated | null;
-}
-
-function copyButtonOf(command: string, operated: Operated | null): JSX.Element | undefined {
-  const [program] = command.split(" ");
-  if (program !== "kubectl") return <CopyButton text={command}>Copy {program} command</CopyButton>;
-  if (operated === null) return undefined;
-  return <CopyButton text={`${command} -n ${operated.namespace}`}>Copy kubectl command</CopyButton>;
-}
-
-export function Findings({ findings, operated }: FindingsProps): JSX.Element {
+export function Findings({ findings }: { readonly findings: readonly Finding[] }): JSX.Element {
   return (
     <>
-      {findings.map(({ tone, title, effect, remedy, steps, command }) => (
-        <Problem
-          key={title}
-          tone={tone}
-          title={title}
-          remedy={{ title: remedy, text: steps }}
-          actions={copyButtonOf(command, operated)}
-        >
-          {effect}
-        </Problem>
+      {findings.map((finding) => (
+        <Problem key={finding.message} finding={finding} />
       ))}
     </>
   );

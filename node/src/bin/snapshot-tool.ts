@@ -1,5 +1,5 @@
 /**
- * The program behind `kv snapshot inspect`, `verify`, `salvage` and `restore`, and `kv wrap-keys`.
+ * The program behind `kv snapshot inspect`, `verify`, `salvage` and `restore`, and `kv encryption wrap-keys`.
  * It works on files and needs no running node. A backup named `-` is read from standard input.
  *
  *   inspect FILE

@@ -129,10 +129,10 @@ test(
     const page = await visit(t, { address: other.clientAddress, token });
     await page.getByRole("heading", { name: /3 of 3 members/ }).waitFor();
     await leader.kill();
-    const sentence = `Reads and writes work, but ${leader.name} doesn’t respond`;
+    const sentence = `Reads and writes work, but ${leader.name} is unreachable`;
     await page.getByRole("heading", { name: sentence }).waitFor();
     await page
-      .getByRole("heading", { name: `${leader.name} doesn’t respond`, exact: true })
+      .getByRole("heading", { name: `${leader.name} is unreachable`, exact: true })
       .waitFor();
     await assertAccessible(page);
     await keepShot(page, "cluster-leader-dead");

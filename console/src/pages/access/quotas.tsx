@@ -1,11 +1,11 @@
 /** How much may be stored under each prefix, and how much is. */
+import { quotaState } from "@kvcluster/client/health";
 import type { QuotaInForce } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { formatBytes, formatCount } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
 
-/** As `kv check` has it. */
-const ALMOST_FULL = 0.9;
+const tones = { Full: "bad", "Almost full": "warn", OK: "ok" } as const;
 
 interface UseProps {
   readonly used: number;
@@ -22,18 +22,9 @@ function Use({ used, limit, format }: UseProps): JSX.Element {
   );
 }
 
-/** The larger one of both shares. */
-function shareOf({ keys, bytes, used }: QuotaInForce): number {
-  const share = (part: number, limit: number | undefined): number =>
-    limit === undefined ? 0 : limit === 0 ? 1 : part / limit;
-  return Math.max(share(used.keys, keys), share(used.bytes, bytes));
-}
-
 function State({ quota }: { quota: QuotaInForce }): JSX.Element {
-  const share = shareOf(quota);
-  if (share >= 1) return <StateLabel tone="bad" text="Full" />;
-  if (share >= ALMOST_FULL) return <StateLabel tone="warn" text="Almost full" />;
-  return <StateLabel tone="ok" text="Has room" />;
+  const state = quotaState(quota);
+  return <StateLabel tone={tones[state]} text={state} />;
 }
 
 export function Quotas({ quotas }: { quotas: readonly QuotaInForce[] }): JSX.Element | null {

@@ -1,6 +1,6 @@
-/** The cluster as somebody on call needs it: whether it's well, what to do, then the details. */
+/** The cluster page, in the order that on-call needs: health, what to do, then the details. */
 
-import { operatedBy } from "@kvcluster/client/browser";
+import { findClusterProblems, operatedBy } from "@kvcluster/client/health";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
@@ -14,10 +14,10 @@ import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route } from "../../route.ts";
 import { flagPage } from "../../shell/flags.ts";
 import { type Histories, reignsOf } from "./history.ts";
-import { findProblems, judgeMembers, summarize } from "./judgement.ts";
 import { Leadership } from "./leadership.tsx";
 import { Load } from "./load.tsx";
 import { Members } from "./members.tsx";
+import { memberRows, summarize } from "./summary.ts";
 import { type HistoryRange, ranges, useHistory } from "./use-history.ts";
 
 const REFRESH_MS = 2_000;
@@ -35,13 +35,13 @@ export function ClusterPage(): JSX.Element {
   const { value: status, at, error, refresh } = usePolled<ClusterStatus>("/v1/cluster", REFRESH_MS);
   const known = useHistory(range);
   const histories = known?.members ?? noHistories;
-  const silent = new Map(known?.silent.map(({ name, why }) => [name, why]));
-  const facts = status === null ? null : { status, histories, silent };
-  const rows = facts === null ? [] : judgeMembers(facts);
-  const problems = findProblems(rows);
-  const hasProblem = problems.length > 0 || status?.leader === null;
+  const history = { members: [...histories.values()], silent: known?.silent ?? [] };
+  const rows = status === null ? [] : memberRows({ status, history });
+  const findings = status === null ? [] : findClusterProblems({ status, history });
+  const problems = findings.filter(({ severity }) => severity !== "advice");
+  const hasProblem = problems.length > 0;
   useEffect(() => flagPage("cluster", hasProblem), [hasProblem]);
-  if (facts === null) {
+  if (status === null) {
     if (error === null) return <Skeleton />;
     return (
       <div class="page">
@@ -49,25 +49,25 @@ export function ClusterPage(): JSX.Element {
       </div>
     );
   }
-  const operated = operatedBy(facts.status.members);
+  const operated = operatedBy(status.members);
   const reigns = reignsOf([...histories.values()], clock.value);
   const moment = { nowMs: clock.value, respondedMs: at, error: error && messageOf(error) };
   const keys = Math.max(0, ...Array.from(histories.values(), (one) => one.keys));
   return (
     <div class="page">
-      <StatusSentence {...summarize(facts, rows, { reigns, moment })}>
+      <StatusSentence {...summarize(status, rows, { reigns, moment })}>
         <span>
-          Revision <b>{formatCount(facts.status.node.revision)}</b>
+          Revision <b>{formatCount(status.node.revision)}</b>
         </span>
         <span>
           Keys <b>{formatCount(keys)}</b>
         </span>
       </StatusSentence>
-      <Findings findings={problems} operated={operated} />
+      <Findings findings={problems} />
       <Members
         rows={rows}
         operated={operated}
-        scheme={facts.status.members[0]?.clientAddress.split("//")[0] ?? "http:"}
+        scheme={status.members[0]?.clientAddress.split("//")[0] ?? "http:"}
         onChanged={refresh}
       />
       <Load histories={histories} range={range} />

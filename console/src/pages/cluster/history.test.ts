@@ -1,15 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { findClusterProblems } from "@kvcluster/client/health";
 import type { LeaderChange, MemberHistory, MetricSeries } from "@kvcluster/protocol";
 import { addResponse, alignLines, foldLines, reignsOf } from "./history.ts";
-import {
-  canDrain,
-  canLead,
-  findProblems,
-  judgeMembers,
-  type MemberRow,
-  summarize,
-} from "./judgement.ts";
+import { canDrain, canLead, type MemberRow, memberRows, summarize } from "./summary.ts";
 
 const none = { writes: [], transactions: [], writeMedianMs: [], writeP99Ms: [], memoryBytes: [] };
 
@@ -99,38 +93,36 @@ const status = {
   members,
 };
 
-function judge(
+function summaryWithout(
   away: readonly string[],
   leader: typeof status.leader | null = status.leader,
   why = "rejected",
 ) {
-  const silent = new Map(away.map((name) => [name, why]));
-  const histories = new Map(members.map(({ name }) => [name, member(name)]));
-  const facts = { status: { ...status, leader }, histories, silent };
-  const rows = judgeMembers(facts);
+  const silent = away.map((name) => ({ name, why }));
+  const history = { members: members.map(({ name }) => member(name)), silent };
+  const observed = { status: { ...status, leader }, history };
   const moment = { nowMs: 60_000, respondedMs: 60_000, error: null };
   const reigns = [{ term: 1, leader: "a", fromMs: 0, toMs: 60_000 }];
-  return { problems: findProblems(rows), ...summarize(facts, rows, { reigns, moment }) };
+  const summary = summarize(observed.status, memberRows(observed), { reigns, moment });
+  return { problems: findClusterProblems(observed), ...summary };
 }
 
 test("the sentence says what is true, and a problem what it means", () => {
-  assert.equal(judge([]).sentence, "Healthy. 3 of 3 members, a has led for 1 min");
-  const one = judge(["c"]);
-  assert.equal(one.sentence, "Reads and writes work, but c doesn’t respond");
-  assert.match(one.problems[0]?.effect ?? "", /one more failure stops all writes/);
-  const lost = judge(["b", "c"], null);
+  assert.equal(summaryWithout([]).sentence, "Healthy. 3 of 3 members, a has led for 1 min");
+  const one = summaryWithout(["c"]);
+  assert.equal(one.sentence, "Reads and writes work, but c is unreachable");
+  assert.match(one.problems[1]?.impact ?? "", /one more failure stops all writes/);
+  const lost = summaryWithout(["b", "c"], null);
   assert.equal(lost.tone, "bad");
-  assert.match(lost.sentence, /^No leader, so no writes: a majority is missing/);
-  assert.match(judge([], null).sentence, /an election is under way/);
-  const erring = judge(["b", "c"], status.leader, "it responded with status 429");
+  assert.match(lost.sentence, /^No leader, so no writes: the quorum is lost/);
+  assert.match(summaryWithout([], null).sentence, /an election is in progress/);
+  const erring = summaryWithout(["b", "c"], status.leader, "it responded with status 429");
   assert.deepEqual([erring.tone, erring.problems], ["ok", []], "they did respond");
 });
 
 function rowsIn(...phases: readonly string[]): readonly MemberRow[] {
-  const histories = new Map(
-    members.map(({ name }, i) => [name, member(name, { phase: phases[i] ?? "" })]),
-  );
-  return judgeMembers({ status, histories, silent: new Map() });
+  const histories = members.map(({ name }, i) => member(name, { phase: phases[i] ?? "" }));
+  return memberRows({ status, history: { members: histories, silent: [] } });
 }
 
 test("a member can be drained while another one takes requests", () => {

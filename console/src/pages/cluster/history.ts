@@ -101,12 +101,6 @@ export function beginOf(
   return first < nowMs - 0.9 * lengthMs ? nowMs - lengthMs : first;
 }
 
-/** Half of the latest spans were above it: one slow moment is no trouble yet. */
-export function latelyOf(values: Values | undefined): number | null {
-  const latest = (values ?? []).slice(-12).filter((value) => value !== null);
-  return latest.sort((a, b) => a - b)[Math.floor(latest.length / 2)] ?? null;
-}
-
 /** A stretch of time under one leader. */
 export interface Reign {
   readonly term: number;

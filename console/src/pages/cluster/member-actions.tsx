@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { ask } from "../../api/request.ts";
 import { Dialog } from "../../components/dialog.tsx";
-import { canLead, type MemberRow } from "./judgement.ts";
+import { canLead, type MemberRow } from "./summary.ts";
 
 export interface MemberActionsProps {
   readonly member: MemberRow;

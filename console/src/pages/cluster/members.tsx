@@ -1,11 +1,12 @@
 /** The members, sorted by name. */
 
+import { VOLUME_USED_MAX } from "@kvcluster/client/health";
 import type { JSX } from "preact";
 import { formatBytes, formatCount, formatMs } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
-import { canDrain, type MemberRow } from "./judgement.ts";
 import { MemberActions } from "./member-actions.tsx";
 import { Membership, type MembershipProps } from "./membership.tsx";
+import { canDrain, type MemberRow } from "./summary.ts";
 
 const NONE = "–";
 
@@ -13,13 +14,13 @@ function formatLag(lag: number): string {
   return lag === 1 ? "1 entry" : `${formatCount(lag)} entries`;
 }
 
-function Disk({ diskBytes, full }: MemberRow): JSX.Element {
+function Disk({ diskBytes, volumeUsed }: MemberRow): JSX.Element {
   return (
     <>
       {diskBytes === null ? NONE : formatBytes(diskBytes)}
-      {full === null ? null : (
-        <span class={full > 0.9 ? "gauge warn" : "gauge"} title="How full the volume is">
-          <i style={{ width: `${100 * full}%` }} />
+      {volumeUsed === null ? null : (
+        <span class={volumeUsed > VOLUME_USED_MAX ? "gauge warn" : "gauge"} title="Volume usage">
+          <i style={{ width: `${100 * volumeUsed}%` }} />
         </span>
       )}
     </>

@@ -1,5 +1,5 @@
 /** How the cluster gets more or fewer members: by its operator, or by a new node that joins. */
-import type { Operated } from "@kvcluster/client/browser";
+import type { Operated } from "@kvcluster/client/health";
 import { MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

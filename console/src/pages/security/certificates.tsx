@@ -1,22 +1,34 @@
 /** Which certificates the members show, and how long they are good for. */
+
+import { type CertificateHealth, certificateHealth } from "@kvcluster/client/health";
 import type { ClusterSecurity } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { Countdown } from "../../components/countdown.tsx";
 import { StateLabel } from "../../components/state-label.tsx";
-import { type CertificateRow, judgeCertificates } from "./judgement.ts";
 
 const portNames = { client: "Clients", peer: "Members" } as const;
+const tones = {
+  Valid: "ok",
+  "Expires soon": "warn",
+  "Reload failed": "warn",
+  Expired: "bad",
+  "Not valid yet": "bad",
+} as const;
 
-function Row({ row }: { row: CertificateRow }): JSX.Element {
+function Row({ row }: { row: CertificateHealth }): JSX.Element {
   return (
     <tr>
       <td class="name">{row.member}</td>
       <td>{portNames[row.port]}</td>
       <td>
-        <StateLabel tone={row.tone} text={row.state} />
+        <StateLabel tone={tones[row.state]} text={row.state} />
       </td>
-      <td class="num" title={`Until ${new Date(row.endsAt).toLocaleString("en-GB")}`}>
-        <Countdown endsAt={row.endsAt} ofMs={row.lifetimeMs} isLate={row.tone !== "ok"} />
+      <td class="num" title={`Until ${new Date(row.expiresAt).toLocaleString("en-GB")}`}>
+        <Countdown
+          endsAt={row.expiresAt}
+          ofMs={row.lifetimeMs}
+          isLate={tones[row.state] !== "ok"}
+        />
       </td>
       <td class="num" data-l="Renewed">
         {row.renewals === 0 ? "–" : `${row.renewals} ×`}
@@ -26,7 +38,7 @@ function Row({ row }: { row: CertificateRow }): JSX.Element {
 }
 
 export function Certificates({ security }: { security: ClusterSecurity }): JSX.Element {
-  const rows = judgeCertificates(security);
+  const rows = certificateHealth(security);
   return (
     <section>
       <div class="head">

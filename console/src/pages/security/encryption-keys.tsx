@@ -1,9 +1,13 @@
 /** The keys that values are encrypted with, and how far a rotation is. */
-import { describeRotation, type KeyUse } from "@kvcluster/client/browser";
+import {
+  clusterKeyUses,
+  describeRotation,
+  type KeyUse,
+  leaderReport,
+} from "@kvcluster/client/health";
 import type { ClusterSecurity, ValueEncryption } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { StateLabel } from "../../components/state-label.tsx";
-import { keysOf, leaderOf } from "./judgement.ts";
 
 function listNames(names: readonly string[]): string {
   return new Intl.ListFormat("en").format(names);
@@ -38,7 +42,7 @@ function Rotation({ values }: { values: ValueEncryption }): JSX.Element | null {
 }
 
 export function EncryptionKeys({ security }: { security: ClusterSecurity }): JSX.Element {
-  const leader = leaderOf(security);
+  const leader = leaderReport(security);
   return (
     <section>
       <div class="head">
@@ -53,7 +57,7 @@ export function EncryptionKeys({ security }: { security: ClusterSecurity }): JSX
           </tr>
         </thead>
         <tbody>
-          {keysOf(security).map((key) => (
+          {clusterKeyUses(security).map((key) => (
             <tr key={key.id}>
               <td class="mono cut" title={key.id}>
                 {key.id}

@@ -1,5 +1,5 @@
 /** How well the cluster is protected: certificates, encryption keys, limits and the audit log. */
-import { operatedBy } from "@kvcluster/client/browser";
+import { findSecurityProblems, operatedBy } from "@kvcluster/client/health";
 import type { ClusterSecurity, ClusterStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -14,8 +14,8 @@ import { AuditLogs } from "./audit-logs.tsx";
 import { Certificates } from "./certificates.tsx";
 import { judgeClients } from "./clients.ts";
 import { EncryptionKeys } from "./encryption-keys.tsx";
-import { findProblems, summarize } from "./judgement.ts";
 import { Limits } from "./limits.tsx";
+import { summarize } from "./summary.ts";
 
 const REFRESH_MS = 5_000;
 
@@ -30,7 +30,8 @@ export function SecurityPage(): JSX.Element {
   const { value: status } = usePolled<ClusterStatus>("/v1/cluster", REFRESH_MS);
   const { value, at, error } = usePolled<ClusterSecurity>("/v1/cluster/security", REFRESH_MS);
   const before = useBefore(value);
-  const problems = value === null ? [] : findProblems(value);
+  const operated = status && operatedBy(status.members);
+  const problems = value === null ? [] : findSecurityProblems(value, operated);
   const isFlagged = problems.length > 0;
   useEffect(() => flagPage("security", isFlagged), [isFlagged]);
   if (value === null) {
@@ -41,16 +42,16 @@ export function SecurityPage(): JSX.Element {
       </div>
     );
   }
-  const stale = `No response from the cluster. This is how it was at ${formatTime(at)}`;
+  const stale = `The cluster isn’t responding. Showing its state as of ${formatTime(at)}`;
   const summary =
     error === null ? summarize(value, problems) : ({ tone: "warn", sentence: stale } as const);
   return (
     <div class="page security">
       <StatusSentence {...summary} />
-      <Findings findings={problems} operated={status && operatedBy(status.members)} />
+      <Findings findings={problems} />
       {value.silent.map(({ name, why }) => (
         <p key={name} class="note">
-          {name} doesn’t say how it’s protected: {why}
+          Couldn’t get the security status of {name}: {why}
         </p>
       ))}
       <div class="pair">

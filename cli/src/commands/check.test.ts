@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
-import { diagnose, type EndpointReport } from "./diagnosis.ts";
+import type { Finding } from "@kvcluster/client/health";
+import type { ClusterStatus, MemberHistory, NodeStatus } from "@kvcluster/protocol";
+import { diagnose, type EndpointReport, type Observations } from "./check.ts";
 
 function member(id: number, healthy: boolean, matchIndex = 9_000): ClusterStatus["members"][0] {
   return {
@@ -44,7 +45,7 @@ function reportOf(members: ClusterStatus["members"], given: Given = {}): Endpoin
   return { endpoint: "http://h:1", response: { cluster, node: status }, error: "" };
 }
 
-/** The first member leads, and all that the leader hears from response. */
+/** The first member leads, and all members that it can reach respond. */
 function allOf(members: ClusterStatus["members"], given: Given = {}): EndpointReport[] {
   return members
     .filter(({ healthy }) => healthy !== false)
@@ -63,15 +64,21 @@ function asFollowersKnow({
   return known;
 }
 
-const now = Date.parse("2026-01-01T00:00:00Z");
+type Details = Partial<Omit<Observations, "reports">>;
 
-function runbooksOf(reports: readonly EndpointReport[]): unknown[] {
-  return diagnose(reports, now).map(({ runbook, severity }) => runbook ?? severity);
+function findingsOf(reports: readonly EndpointReport[], details: Details = {}): readonly Finding[] {
+  const none = { members: [], silent: [] };
+  const rules = { policies: [], keys: [], quotas: [] };
+  return diagnose({ reports, history: none, security: none, rules, ...details });
+}
+
+function runbooksOf(reports: readonly EndpointReport[], details: Details = {}): unknown[] {
+  return findingsOf(reports, details).map(({ runbook, severity }) => runbook ?? severity);
 }
 
 const healthy = [1, 2, 3].map((id) => member(id, true));
 
-test("a quota that's nearly used up and a policy for nobody are reported", () => {
+test("a quota that's nearly used up and a policy that matches no token are reported", () => {
   const policy = { name: "web", match: { iss: "i" }, grants: [] };
   const used = { keys: 89, bytes: 95 };
   const rules = {
@@ -79,10 +86,10 @@ test("a quota that's nearly used up and a policy for nobody are reported", () =>
     keys: [],
     quotas: [{ prefix: "shop/", keys: 100, bytes: 100, used }],
   };
-  const findings = diagnose(allOf(healthy), now, rules).map(({ message }) => message);
+  const findings = findingsOf(allOf(healthy), { rules }).map(({ message }) => message);
   assert.deepEqual(findings, [
-    'The prefix "shop/" uses 95 of the 100 bytes that its quota allows.',
-    "The access policy lost matches nobody: no key is loaded.",
+    'The prefix "shop/" uses 95 of the 100 bytes that its quota allows',
+    "The access policy lost matches no token: no key is loaded",
   ]);
 });
 
@@ -98,35 +105,74 @@ test("what is wrong is named with its runbook, the most severe first", () => {
   assert.deepEqual(runbooksOf(allOf([...spare, member(5, false)])), atRisk.slice(1));
   const slow = [member(1, true), member(2, true, 10), member(3, true)];
   assert.deepEqual(runbooksOf(allOf(slow)), ["KVClusterMemberLagging"]);
-  const without = allOf(slow, { role: "follower", leader: null });
+  const without = allOf(healthy.map(asFollowersKnow), { role: "follower", leader: null });
   assert.deepEqual(runbooksOf(without), ["KVClusterNoLeader"]);
-  const [, ...others] = allOf(healthy);
-  const expiring = reportOf(healthy, { node: { certificateNotAfter: "2026-01-03T00:00:00Z" } });
-  assert.deepEqual(runbooksOf([expiring, expiring, ...others]), ["KVClusterCertificateExpiring"]);
   assert.deepEqual(runbooksOf(allOf([member(1, true)])), ["advice"]);
   const away = { endpoint: "http://h:2", response: null, error: "ECONNREFUSED" };
   assert.deepEqual(runbooksOf([...allOf(healthy), away]), ["warning"]);
 });
 
-test("what couldn't be asked is unknown, and not healthy", () => {
+test("members that couldn't be queried count as unknown, not as healthy", () => {
   const [leading, ...others] = allOf(healthy);
-  const [finding, ...rest] = diagnose(others, now);
+  const [finding, ...rest] = findingsOf(others);
   assert.deepEqual([finding?.severity, rest], ["unknown", []]);
-  assert.match(finding?.message ?? "", /^node-1 didn't answer\. Without the leader's response/);
+  assert.match(finding?.impact ?? "", /^node-1 didn't respond\. Only the leader/);
   const away = { endpoint: "http://n1:1", member: "node-1", response: null, error: "ENOTFOUND n1" };
-  assert.match(diagnose([...others, away], now)[0]?.message ?? "", /^node-1 .*\(ENOTFOUND n1\)/);
+  assert.match(findingsOf([...others, away])[0]?.impact ?? "", /^node-1 .*\(ENOTFOUND n1\)/);
   assert.ok(leading);
   assert.deepEqual(runbooksOf([leading]), ["unknown"]);
   // An election meanwhile: all have responded, and none of them as the leader.
   assert.deepEqual(runbooksOf(allOf(healthy, { role: "follower" })), ["unknown"]);
 });
 
-test("where the operator manages the members, nobody is told to remove one", () => {
+test("removing a member isn't suggested where the operator manages them", () => {
   const pods = [0, 1, 2].map((id) => {
     const peerAddress = `my-store-${id}.my-store-peers.shop.svc:5100`;
     return { ...member(id + 1, id !== 2), name: `my-store-${id}`, peerAddress };
   });
-  const [, finding] = diagnose(allOf(pods), now);
-  assert.match(finding?.remedy ?? "", /kubectl describe --namespace=shop kvcluster my-store$/);
+  const [, finding] = findingsOf(allOf(pods));
+  assert.equal(finding?.command, "kubectl describe pod my-store-2 --namespace=shop");
   assert.doesNotMatch(finding?.remedy ?? "", /kv members remove/);
+});
+
+function historyOf(name: string, changes: Partial<MemberHistory>, syncMs = [1]): MemberHistory {
+  const stats = {
+    ...{ reads: [], writes: [], transactions: [], writeMedianMs: [], writeP99Ms: [] },
+    ...{ memoryBytes: [], diskBytes: [], syncP99Ms: syncMs },
+  };
+  return {
+    ...{ name, version: "1.0.0", phase: "serving", keys: 1, appliedIndex: 9_000, volume: null },
+    ...{ series: { everyMs: 5_000, at: [], stats }, leaders: [], ...changes },
+  };
+}
+
+test("every problem of a member is reported, from its metrics", () => {
+  const found = (changes: Partial<MemberHistory>, syncMs?: number[]): unknown[] => {
+    const members = [historyOf("node-1", {}), historyOf("node-2", changes, syncMs)];
+    return runbooksOf(allOf(healthy), { history: { members, silent: [] } });
+  };
+  assert.deepEqual(found({ volume: { freeBytes: 11, sizeBytes: 100 } }, [1, 900, 1]), []);
+  assert.deepEqual(
+    found({ volume: { freeBytes: 9, sizeBytes: 100 }, appliedIndex: 10 }, [900, 900, 1]),
+    ["KVClusterDiskAlmostFull", "KVClusterSlowDisk", "KVClusterMemberLagging"],
+  );
+  assert.deepEqual(found({ phase: "corrupt" }), ["KVClusterMemberCorrupt"]);
+});
+
+test("certificates are checked, and a member without details counts as unknown", () => {
+  const validity = { notBefore: "2025-01-01T00:00:00Z", notAfter: "2026-01-03T00:00:00Z" };
+  const expiring = {
+    ...{ name: "node-1", time: "2026-01-01T00:00:00Z", audit: null, clients: [] },
+    certificates: [{ port: "client", renewals: 0, isStale: false, ...validity } as const],
+    values: { keys: 1, sealingKey: "k", pendingChanges: [] },
+  };
+  const security = { members: [expiring], silent: [{ name: "node-2", why: "timeout" }] };
+  const found = runbooksOf(allOf(healthy), { security });
+  assert.deepEqual(found, ["KVClusterCertificateExpiring", "unknown"]);
+});
+
+test("a feature version that waits for members is reported with their names", () => {
+  const pendingChanges = [{ change: "featureVersion", to: "2", awaited: ["node-3"] }] as const;
+  const [finding, ...rest] = findingsOf(allOf(healthy, { node: { pendingChanges } }));
+  assert.deepEqual([finding?.impact, rest], ["It isn't supported by node-3.", []]);
 });

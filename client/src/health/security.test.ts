@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CertificateInUse, ClusterSecurity, MemberSecurity } from "@kvcluster/protocol";
-import { findProblems, judgeCertificates, summarize } from "./judgement.ts";
+import { certificateHealth, findSecurityProblems } from "./security.ts";
 
 /** A certificate of ten days, five of which are over. */
 const certificate = {
@@ -27,38 +27,42 @@ function withMembers(...changes: readonly Partial<MemberSecurity>[]): ClusterSec
   };
 }
 
-function titlesOf(...changes: readonly Partial<MemberSecurity>[]): readonly string[] {
-  return findProblems(withMembers(...changes)).map(({ title }) => title);
+function messagesOf(...changes: readonly Partial<MemberSecurity>[]): readonly string[] {
+  return findSecurityProblems(withMembers(...changes), null).map(({ message }) => message);
 }
 
-test("a certificate is judged by its member's clock", () => {
+test("a certificate is checked against its member's clock", () => {
   const cases: readonly (readonly [Partial<CertificateInUse>, string])[] = [
     [{}, "Valid"],
     [{ notAfter: "2026-01-07T00:00:00.000Z" }, "Expires soon"],
     [{ notAfter: "2026-01-05T00:00:00.000Z" }, "Expired"],
     [{ notBefore: "2026-01-07T00:00:00.000Z" }, "Not valid yet"],
-    [{ isStale: true }, "Not replaced"],
+    [{ isStale: true }, "Reload failed"],
   ];
   for (const [changes, expected] of cases) {
     const security = withMembers({ certificates: [{ ...certificate, ...changes }] });
-    assert.equal(judgeCertificates(security)[0]?.state, expected);
-    assert.equal(findProblems(security).length, expected === "Valid" ? 0 : 1, expected);
+    assert.equal(certificateHealth(security)[0]?.state, expected);
+    assert.equal(
+      findSecurityProblems(security, null).length,
+      expected === "Valid" ? 0 : 1,
+      expected,
+    );
   }
 });
 
 test("a clock that differs from the others is named", () => {
   const times = ["2026-01-06T00:00:02.000Z", "2026-01-05T23:58:00.000Z"];
   const [first, second] = times.map((time, at) => ({ name: `n${at + 2}`, time }));
-  assert.deepEqual(titlesOf({}, first ?? {}, second ?? {}), [
-    "The clock of n3 is 2 min behind the others",
+  assert.deepEqual(messagesOf({}, first ?? {}, second ?? {}), [
+    "The clock of n3 is 120 s behind the others",
   ]);
 });
 
 test("an audit log that fails comes before entries that are missing", () => {
   const audit = { entries: 9, lost: 2, isFailing: false, sealed: null };
-  assert.deepEqual(titlesOf({ audit }, { name: "n2", audit: { ...audit, isFailing: true } }), [
-    "n2 can’t write its audit log",
-    "2 entries are missing in the audit log of n1",
+  assert.deepEqual(messagesOf({ audit }, { name: "n2", audit: { ...audit, isFailing: true } }), [
+    "n2 can't write its audit log",
+    "2 entries are missing from the audit log of n1",
   ]);
 });
 
@@ -70,20 +74,18 @@ test("a new key that waits for members is named with them", () => {
   ];
   const encryption = { keys, reencryptedKeys: null, historyRevision: null };
   const values = { ...member.values, pendingChanges, encryption };
-  assert.deepEqual(titlesOf({}, { name: "n2", values }), [
-    "The new encryption key k2 isn’t used yet",
+  assert.deepEqual(messagesOf({}, { name: "n2", values }), [
+    "The new encryption key k2 isn't in use yet",
   ]);
 });
 
-test("the sentence says what is encrypted", () => {
-  const [client, peer] = member.certificates;
-  const cases = [
-    [[client, peer], "ok", "Connections and values are encrypted"],
-    [[peer], "warn", "Values are encrypted, connections of clients aren’t"],
-    [[client], "ok", "Values are encrypted, connections between members aren’t"],
-    [[], "warn", "Values are encrypted, connections aren’t"],
-  ] as const;
-  for (const [certificates, tone, sentence] of cases) {
-    assert.deepEqual(summarize(withMembers({ certificates }), []), { tone, sentence });
-  }
+test("a certificate that is overdue for renewal is critical in its last week", () => {
+  const notBefore = "2025-01-01T00:00:00.000Z";
+  const severityAt = (notAfter: string, isStale = false) => {
+    const certificates = [{ ...certificate, notBefore, notAfter, isStale }];
+    return findSecurityProblems(withMembers({ certificates }), null)[0]?.severity;
+  };
+  assert.equal(severityAt("2026-01-14T00:00:00.000Z"), "warning");
+  assert.equal(severityAt("2026-01-12T00:00:00.000Z"), "critical");
+  assert.equal(severityAt("2026-01-12T00:00:00.000Z", true), "critical");
 });

@@ -1,0 +1,82 @@
+/**
+ * Declares the larger commands whose code is loaded only when they run, so that `kv get` and
+ * `kv --help` start faster.
+ */
+import type { Command } from "commander";
+import { actionOf, type Task } from "../session.ts";
+import type { CliStreams } from "../streams.ts";
+
+function lazily<Flags>(load: () => Promise<Task<Flags>>): Task<Flags> {
+  return async (...args) => await (await load())(...args);
+}
+
+export function addAuditCommands(program: Command, streams: CliStreams): void {
+  const verify = lazily(async () => (await import("./audit-files.ts")).verifyAuditLog);
+  program
+    .command("audit")
+    .description("work with audit logs")
+    .command("verify <file>")
+    .description(
+      'check that no line of a log and its rotated files was changed, removed or moved; "-" ' +
+        "reads standard input",
+    )
+    .action(actionOf(streams, verify));
+}
+
+export function addCheckCommand(program: Command, streams: CliStreams): void {
+  const check = lazily(async () => (await import("./check.ts")).check);
+  program
+    .command("check")
+    .description(
+      "check the quorum, replication, disks, certificates, clocks, audit logs and quotas, and " +
+        "explain how to fix each problem",
+    )
+    .addHelpText("after", "\nExits with 1 if there is a problem or the check is incomplete.")
+    .action(actionOf(streams, check));
+}
+
+export function addBenchCommand(program: Command, streams: CliStreams): void {
+  const bench = lazily(async () => (await import("./bench.ts")).bench);
+  program
+    .command("bench")
+    .description("measure how fast the cluster writes and reads; others wait longer meanwhile")
+    .option("--time <time>", "time limit for puts, and again for gets", "5s")
+    .option("--count <n>", "at most n requests of each kind", "100000")
+    .option("--bytes <n>", "write at most n bytes", "67108864")
+    .option("--clients <n>", "requests at the same time", "32")
+    .option("--size <bytes>", "of a value", "256")
+    .option("--yes", "without asking on a terminal")
+    .addHelpText("after", "\nExample:\n  kv bench --clients 1       latency without a queue")
+    .action(actionOf(streams, bench));
+}
+
+export function addPeerCertsCommand(program: Command, streams: CliStreams): void {
+  const peerCerts = lazily(async () => (await import("./peer-certs.ts")).peerCerts);
+  program
+    .command("peer-certs <node...>")
+    .description("issue certificates for nodes that you start by hand; the first run creates a CA")
+    .requiredOption("--dir <directory>", "where the CA and the certificates are kept")
+    .option("--cluster <name>", `name of the cluster, for a new CA (default: default)`)
+    .option("--ttl <time>", "how long the certificates are valid: 12h, 90d", "365d")
+    .option("--renew", "replace the nodes' certificates and keep their keys")
+    .action(actionOf(streams, peerCerts));
+}
+
+export function addCopyEtcdCommand(program: Command, streams: CliStreams): void {
+  const copyEtcd = lazily(async () => (await import("../copy-etcd/command.ts")).copyEtcd);
+  program
+    .command("copy-etcd <from> <to>")
+    .description(
+      "copy keys, values and leases from an etcd to a KVCluster, and compare them at the end.\n" +
+        "Both are URLs of etcd's API, several with commas. Run it again to continue.",
+    )
+    .option("--prefix <prefix>", "only keys that start with this", "")
+    .option("--follow", "then copy changes as they happen, until Ctrl-C")
+    .option("--delete-others", "delete keys that only the target has")
+    .option("--from-user-file <file>", "NAME:PASSWORD for the source")
+    .option("--from-ca-file <file>", "certificate authorities of the source, PEM")
+    .option("--from-cert-file <file>", "client certificate for the source, PEM")
+    .option("--from-key-file <file>", "its private key, PEM")
+    .option("--to-user-file <file>", "NAME:PASSWORD, for an etcd instead of a KVCluster")
+    .action(actionOf(streams, copyEtcd));
+}

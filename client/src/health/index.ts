@@ -1,0 +1,24 @@
+/**
+ * The health rules, which `kv check` and the console share. They are pure and run in a browser, and
+ * their thresholds are those of the alerts. They aren't part of the published package.
+ */
+
+export { findAccessProblems, quotaState } from "./access.ts";
+export {
+  type ClusterObservation,
+  findClusterProblems,
+  type MemberHealth,
+  type MemberState,
+  memberHealth,
+  VOLUME_USED_MAX,
+} from "./cluster.ts";
+export { describeRotation, describeUse, type KeyUse, keyUses } from "./encryption-keys.ts";
+export { type Finding, type Severity, sortFindings } from "./finding.ts";
+export { type Operated, operatedBy } from "./operated.ts";
+export {
+  type CertificateHealth,
+  certificateHealth,
+  clusterKeyUses,
+  findSecurityProblems,
+  leaderReport,
+} from "./security.ts";

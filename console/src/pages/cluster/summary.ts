@@ -1,0 +1,113 @@
+/** What the cluster page derives from the health rules: its rows, its actions and its headline. */
+import {
+  type ClusterObservation,
+  type MemberHealth,
+  type MemberState,
+  memberHealth,
+} from "@kvcluster/client/health";
+import type { ClusterStatus } from "@kvcluster/protocol";
+import { formatDuration, formatTime } from "../../components/formats.ts";
+import type { Tone } from "../../components/status-sentence.tsx";
+import { lastOf, type Reign } from "./history.ts";
+
+export interface MemberRow extends MemberHealth {
+  readonly tone: Tone;
+  readonly memoryBytes: number | null;
+  readonly diskBytes: number | null;
+  readonly version: string | null;
+}
+
+const tones: Readonly<Record<MemberState, Tone>> = {
+  Unreachable: "bad",
+  Corrupt: "bad",
+  Starting: "warn",
+  Draining: "warn",
+  "Disk almost full": "bad",
+  "Slow disk": "warn",
+  Lagging: "warn",
+  Healthy: "ok",
+};
+
+/** Sorted by name, never by state: rows must not move while they are being read. */
+export function memberRows(observed: ClusterObservation): readonly MemberRow[] {
+  return memberHealth(observed).map((health) => {
+    const history = observed.history.members.find(({ name }) => name === health.name);
+    const stats = history?.series.stats;
+    return {
+      ...health,
+      tone: tones[health.state],
+      memoryBytes: health.state === "Unreachable" ? null : lastOf(stats?.memoryBytes),
+      diskBytes: lastOf(stats?.diskBytes),
+      version: history?.version ?? null,
+    };
+  });
+}
+
+const servesNothing: ReadonlySet<MemberState> = new Set(["Unreachable", "Corrupt", "Starting"]);
+
+/** A transfer to a member that can't take over would block writes. */
+export function canLead({ role, state }: MemberRow): boolean {
+  return role === "Follower" && !servesNothing.has(state);
+}
+
+/** A drain can't be ended early, so it needs another member that can serve the requests. */
+export function canDrain(row: MemberRow, rows: readonly MemberRow[]): boolean {
+  return (
+    row.state !== "Unreachable" &&
+    row.state !== "Draining" &&
+    rows.some((one) => one !== row && one.state !== "Draining" && !servesNothing.has(one.state))
+  );
+}
+
+function listNames(names: readonly string[]): string {
+  return new Intl.ListFormat("en").format(names);
+}
+
+export interface Summary {
+  readonly tone: Tone;
+  readonly sentence: string;
+}
+
+export interface Moment {
+  readonly nowMs: number;
+  /** When the status was received. */
+  readonly respondedMs: number;
+  /** Why the last request failed; null: it didn't. */
+  readonly error: string | null;
+}
+
+/** Returns the page's headline, with the worst news first. */
+export function summarize(
+  { leader }: ClusterStatus,
+  rows: readonly MemberRow[],
+  { reigns, moment }: { readonly reigns: readonly Reign[]; readonly moment: Moment },
+): Summary {
+  const { nowMs, respondedMs, error } = moment;
+  if (error !== null) {
+    const since = formatTime(respondedMs);
+    return {
+      tone: "warn",
+      sentence: `The cluster isn’t responding. Showing its state as of ${since}`,
+    };
+  }
+  const away = rows.filter(({ state }) => state === "Unreachable").map(({ name }) => name);
+  const present = `${rows.length - away.length} of ${rows.length} members`;
+  if (leader === null) {
+    const isLost = 2 * away.length >= rows.length;
+    const why = isLost ? "the quorum is lost" : "an election is in progress";
+    return { tone: "bad", sentence: `No leader, so no writes: ${why}. ${present} are reachable` };
+  }
+  const reign = reigns.findLast((one) => one.leader === leader.name);
+  const led = reign === undefined ? "leads" : `has led for ${formatDuration(nowMs - reign.fromMs)}`;
+  if (away.length > 0) {
+    const verb = away.length > 1 ? "are" : "is";
+    const sentence = `Reads and writes work, but ${listNames(away)} ${verb} unreachable`;
+    return { tone: "warn", sentence };
+  }
+  const worst = rows.find(({ tone }) => tone !== "ok");
+  const state = worst === undefined ? "Healthy" : "Working, with a warning";
+  return {
+    tone: worst === undefined ? "ok" : "warn",
+    sentence: `${state}. ${present}, ${leader.name} ${led}`,
+  };
+}
