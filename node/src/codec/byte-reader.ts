@@ -20,7 +20,7 @@ export class NewerVersionError extends DecodeError {
 
   /** @param what for example `feature version`. */
   constructor(what: string, needed: number, supported: number) {
-    super(`needs ${what} ${needed}, this program supports ${supported}: upgrade this node`);
+    super(`needs ${what} ${needed}, this version supports ${supported}: upgrade this node`);
   }
 }
 

@@ -14,7 +14,7 @@ const sealingKey = { id: "k1", fingerprint: "ab".repeat(16) };
 const header = { origin: 1, sequence: 2, timestampMs: 3 };
 const NEXT = FEATURE_VERSION + 1;
 const upgrade = new RegExp(
-  `^needs feature version ${NEXT}, this program supports ${FEATURE_VERSION}: upgrade this node$`,
+  `^needs feature version ${NEXT}, this version supports ${FEATURE_VERSION}: upgrade this node$`,
 );
 
 function isFromTheFuture(error: unknown): boolean {

@@ -40,7 +40,7 @@ export class StorageError extends Error {
   }
 }
 
-const ADVICE = "this replica must not serve: remove it from the cluster and let it join again";
+const ADVICE = "remove the member, delete its data and add it again";
 
 /**
  * Creates a CORRUPT error.
@@ -82,15 +82,15 @@ export interface UnknownFormat {
 export function unknownFormat({ path, what, found, known }: UnknownFormat): StorageError {
   if (found > known) return newerVersion(path, new NewerVersionError(what, found, known));
   const message =
-    `${path} has ${what} ${found}, this program reads ${what} ${known} and converts nothing: use ` +
-    "the program that wrote it, or another directory";
+    `${path} has ${what} ${found}, but this version reads only ${what} ${known}: use ` +
+    "the version that wrote it, or another directory";
   return new StorageError("UNSUPPORTED_FORMAT", message);
 }
 
 /** @throws StorageError NEWER_VERSION: only a later release has other groups */
 export function checkGroup(path: string, group: number): void {
   if (group === RAFT_GROUP) return;
-  const message = `${path} is of Raft group ${group}, this program knows only group ${RAFT_GROUP}`;
+  const message = `${path} belongs to unsupported Raft group ${group} (expected ${RAFT_GROUP})`;
   throw new StorageError("NEWER_VERSION", `${message}: upgrade this node`);
 }
 
@@ -108,7 +108,7 @@ export function ioError(attempted: string, cause: unknown): StorageError {
   if (DISK_FULL_CODES.includes(code)) {
     return new StorageError(
       "DISK_FULL",
-      `disk full (${code}): could not ${attempted}; free space or grow the volume, then restart`,
+      `disk full (${code}): could not ${attempted}; free space or expand the volume, then restart`,
       { cause },
     );
   }
@@ -160,7 +160,7 @@ export function decodeRow<T>(
     if (!(cause instanceof DecodeError)) throw cause;
     throw corrupt(
       location.path,
-      `row ${showKey(location.key)} does not decode: ${cause.message}`,
+      `row ${showKey(location.key)} can't be decoded: ${cause.message}`,
       cause,
     );
   }

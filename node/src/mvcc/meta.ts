@@ -230,7 +230,7 @@ function openRow(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== FORMAT_VERSION) {
-    throw new DecodeError(`format ${version}; this program knows format ${FORMAT_VERSION}`);
+    throw new DecodeError(`format ${version} is unsupported (expected ${FORMAT_VERSION})`);
   }
   return reader;
 }
@@ -284,7 +284,7 @@ export class HashCheckpoints {
   /** A checkpoint after `appliedIndex` means that the rows of two states were mixed. */
   assertNotAfter(appliedIndex: LogIndex, path: string): void {
     if (this.#latest === null || this.#latest.index <= appliedIndex) return;
-    throw corrupt(path, `hash of entry ${this.#latest.index} but only ${appliedIndex} applied`);
+    throw corrupt(path, `hash at entry ${this.#latest.index}, but applied only ${appliedIndex}`);
   }
 
   #remember(checkpoint: HashCheckpoint): void {

@@ -168,11 +168,11 @@ test("meta data that does not fit the data is corruption, told when the state is
     batches: 1,
   };
   const spoilt: readonly [RegExp, (engine: MemoryEngine) => void][] = [
-    [/does not decode/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(1, 2))],
+    [/can't be decoded/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(1, 2))],
     [/format 9/, (engine) => engine.overwrite(STATS_KEY, Uint8Array.of(9))],
     [/the last event has revision 2/, (engine) => engine.overwrite(STATS_KEY, encodeStats(stats))],
     [
-      /a part of the state is missing: 1 of the 2 batches up to entry 9/,
+      /part of the state is missing: found 1 of 2 batches up to entry 9/,
       (engine) => engine.overwrite(STATS_KEY, encodeStats({ ...stats, batches: 2 })),
     ],
     [
@@ -194,7 +194,7 @@ test("meta data that does not fit the data is corruption, told when the state is
 test("rows without meta data are rejected: an import that never ended", () => {
   const engine = new MemoryEngine();
   engine.overwrite(Uint8Array.of(2, 1), Uint8Array.of(1));
-  assert.throws(() => StateMachine.open(engine), isCorrupt(/none with the applied index/));
+  assert.throws(() => StateMachine.open(engine), isCorrupt(/has data but no applied index/));
 });
 
 test("a write-back is due after so many bytes, and neither again before nor after a sync", () => {

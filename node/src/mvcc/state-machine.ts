@@ -366,7 +366,7 @@ function assertBlank(engine: Engine): void {
   } finally {
     rows.close();
   }
-  throw corrupt(engine.path, "there are rows, but none with the applied index");
+  throw corrupt(engine.path, "the state has data but no applied index");
 }
 
 /**
@@ -382,8 +382,8 @@ function assertNoGap(
   const location = { path: engine.path, key: BATCHES_KEY };
   const found = row === undefined ? 0 : decodeRow(location, row, decodeBatches);
   if (found === batches) return;
-  const lost = `${found} of the ${batches} batches up to entry ${appliedIndex} are there`;
-  throw corrupt(engine.path, `a part of the state is missing: ${lost}`);
+  const lost = `found ${found} of ${batches} batches up to entry ${appliedIndex}`;
+  throw corrupt(engine.path, `part of the state is missing: ${lost}`);
 }
 
 /** The latest event always has the latest revision: one seek that finds mixed or lost files. */
@@ -397,7 +397,7 @@ function assertLastEvent(engine: Engine, stats: StateStats): void {
     if (revision === stats.revision) return;
     throw corrupt(
       engine.path,
-      `the last event has revision ${revision}, the stats say ${stats.revision}`,
+      `the last event has revision ${revision}, expected ${stats.revision}`,
     );
   } finally {
     rows.close();
@@ -448,7 +448,7 @@ export function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T)
     if (!(cause instanceof DecodeError)) throw cause;
     throw corrupt(
       `log entry ${entry.index} of term ${entry.term}`,
-      `${entry.type} does not decode: ${cause.message}`,
+      `${entry.type} can't be decoded: ${cause.message}`,
       cause,
     );
   }
@@ -478,7 +478,10 @@ export async function replay(engine: Engine, next: NextEntries): Promise<StateSu
     if (entries === null) break;
     const { divergence } = state.apply(entries, NO_ORIGIN);
     if (divergence !== null) {
-      throw corrupt(engine.path, `the state differs from the others' at entry ${divergence.index}`);
+      throw corrupt(
+        engine.path,
+        `the state diverged from the other members at entry ${divergence.index}`,
+      );
     }
     // Native buffers are freed, and signals are handled, only between turns of the event loop.
     await nextTurn();

@@ -41,7 +41,7 @@ export function whyImpossible(
     return `term ${message.term} is too far ahead of term ${term}`;
   }
   if (message.type === "heartbeat" && message.term >= term && message.leaderCommit > lastIndex) {
-    return `a commit of ${message.leaderCommit}, but the log ends at ${lastIndex}`;
+    return `commit index ${message.leaderCommit}, but the log ends at ${lastIndex}`;
   }
   if (role !== "leader" || message.term !== term) return null;
   if (isFromLeader(message)) return `node ${message.from} claims to lead term ${term}, too`;

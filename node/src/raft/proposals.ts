@@ -60,7 +60,11 @@ export function propose(node: NodeState, input: Extract<Input, { type: "propose"
     return;
   }
   if (node.transfer !== null) {
-    node.outbox.reject(id, "leaderNotReady", `handing over to node ${node.transfer.target}`);
+    node.outbox.reject(
+      id,
+      "leaderNotReady",
+      `transferring leadership to node ${node.transfer.target}`,
+    );
     return;
   }
   const { uncommitted } = leadership;

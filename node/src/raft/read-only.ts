@@ -28,7 +28,7 @@ export function readIndex(node: NodeState, id: number): void {
     return;
   }
   if (node.leader === null) {
-    node.outbox.reject(id, "readDropped", `node ${node.id} knows no leader`);
+    node.outbox.reject(id, "readDropped", `node ${node.id} has no leader`);
     return;
   }
   const { waiting, asked } = node.forwardedReads;

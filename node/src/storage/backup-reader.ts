@@ -117,7 +117,7 @@ class ByteStream {
     while (length < count) {
       const { done, value } = await this.#source.next();
       if (done === true) {
-        throw new BackupError(`the file is cut off after ${this.bytes + length} bytes`);
+        throw new BackupError(`the file is truncated after ${this.bytes + length} bytes`);
       }
       pieces.push(value);
       length += value.length;
@@ -146,14 +146,14 @@ async function readHeader(stream: ByteStream): Promise<BackupPart> {
     );
   }
   if (start.toString("latin1", 0, BACKUP_MAGIC.length) !== BACKUP_MAGIC) {
-    throw new BackupError("the file is not a backup of KVCluster");
+    throw new BackupError("the file is not a KVCluster backup");
   }
   const version = start[BACKUP_MAGIC.length];
   if (version !== BACKUP_VERSION) {
-    throw new BackupError(`the backup has format ${version}, this program reads ${BACKUP_VERSION}`);
+    throw new BackupError(`unsupported backup format ${version} (expected ${BACKUP_VERSION})`);
   }
   const length = (await stream.take(LENGTH_BYTES)).readUInt32BE();
-  if (length > HEADER_BYTES_MAX) throw new BackupError(`a header of ${length} bytes`);
+  if (length > HEADER_BYTES_MAX) throw new BackupError(`the header is too large: ${length} bytes`);
   const text = (await stream.take(length)).toString("utf8");
   try {
     return { type: "header", fields: { ...JSON.parse(text) } };
@@ -171,12 +171,12 @@ export async function* readBackup(
   for (;;) {
     const length = (await stream.peek(LENGTH_BYTES)).readUInt32BE();
     if (length === 0) break;
-    if (length > CHUNK_BYTES_MAX) throw new BackupError(`a chunk of ${length} bytes`);
+    if (length > CHUNK_BYTES_MAX) throw new BackupError(`a chunk is too large: ${length} bytes`);
     const chunk = (await stream.take(LENGTH_BYTES + length)).subarray(LENGTH_BYTES);
     yield { type: "chunk", chunk };
   }
   const { bytes, crc } = stream;
   const end = await stream.take(BACKUP_END_BYTES);
   if (!isBackupEnd(end, { bytes, crc })) throw new BackupError("the file's checksum is wrong");
-  if (!(await stream.isAtEnd())) throw new BackupError("there are bytes after the file's end");
+  if (!(await stream.isAtEnd())) throw new BackupError("the file has trailing data");
 }

@@ -139,7 +139,12 @@ describe("limits of the store", () => {
 
 describe("a disk that rejects", () => {
   for (const [operation, code, expected, message] of [
-    ["write", "ENOSPC", "DISK_FULL", /^disk full .* free space or grow the volume, then restart$/],
+    [
+      "write",
+      "ENOSPC",
+      "DISK_FULL",
+      /^disk full .* free space or expand the volume, then restart$/,
+    ],
     ["sync", "EIO", "IO", /^could not fdatasync .*EIO/],
     ["sync", "ENOSPC", "DISK_FULL", /^disk full \(ENOSPC\): could not fdatasync/],
   ] as const) {

@@ -94,7 +94,7 @@ export class LogAndState {
       onNotice: setup.onNotice,
     });
     if (current.pendingSnapshot !== null) {
-      setup.onNotice("finished a snapshot install that a crash cut short");
+      setup.onNotice("finished a snapshot install that a crash interrupted");
       this.#current = finishInstall(setup.files, this.#found());
     }
     checkAgreement(this.#found());

@@ -265,7 +265,8 @@ describe("storage: what it rejects", () => {
       renameSync(join(path, "..", "kept"), join(`${path}-other`, "member", "state-1"));
       await assert.rejects(open(`${path}-other`), {
         code: "CORRUPT",
-        message: /state-1 and .*log: the state has applied entry 40, the log holds entries 1 to 20/,
+        message:
+          /state-1 and .*log: the state has applied entry 40, but the log has entries 1 to 20/,
       });
     });
   });

@@ -81,7 +81,7 @@ export async function openStorage(setup: OpenStorageOptions): Promise<OpenedStor
   });
   thread.on("error", (cause) => client.fail(ioError("run the writer thread", cause)));
   thread.on("exit", (code) => {
-    client.fail(new StorageError("IO", `the writer thread ended by itself with code ${code}`));
+    client.fail(new StorageError("IO", `the writer thread exited unexpectedly with code ${code}`));
   });
   const { recovered, access } = await opening.promise;
   isOpen = true;

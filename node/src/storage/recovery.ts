@@ -28,7 +28,7 @@ export function checkInstalled({ member, current, state }: CheckedFiles): void {
   const { appliedIndex } = state.summary;
   const index = current.pendingSnapshot?.index ?? 0;
   if (appliedIndex >= index) return;
-  const lost = `ends at entry ${appliedIndex}, the snapshot it came from at ${index}`;
+  const lost = `ends at entry ${appliedIndex}, but its snapshot ends at ${index}`;
   throw corrupt(`${member}/${current.state}`, lost);
 }
 
@@ -52,7 +52,7 @@ export function finishInstall(files: Files, found: FoundOnDisk): CurrentState {
 export function checkAgreement({ member, current, log, state }: CheckedFiles): void {
   const { appliedIndex, appliedTerm } = state.summary;
   const where = `${member}/${current.state} and ${member}/log`;
-  const bounds = `the log holds entries ${log.baseIndex + 1} to ${log.lastIndex}`;
+  const bounds = `but the log has entries ${log.baseIndex + 1} to ${log.lastIndex}`;
   if (appliedIndex < log.baseIndex) {
     throw corrupt(where, `the state ends at entry ${appliedIndex}, ${bounds}`);
   }

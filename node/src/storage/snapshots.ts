@@ -76,7 +76,7 @@ export class Installation implements InstallationTarget {
   #ifItFits<T>(act: () => T): T | null {
     const { states, freeBytesMin, onNotice } = this.#setup;
     const freeBytes = states.freeBytes();
-    let problem = `${freeBytes} bytes are free, ${freeBytesMin} are kept in reserve`;
+    let problem = `${freeBytes} bytes are free, ${freeBytesMin} are reserved`;
     if (freeBytes >= freeBytesMin) {
       try {
         return act();
@@ -85,7 +85,9 @@ export class Installation implements InstallationTarget {
         problem = error.message;
       }
     }
-    onNotice(`rejected a snapshot: the disk has no room for a second state: ${problem}`);
+    onNotice(
+      `rejected a snapshot: not enough disk space for a second copy of the state: ${problem}`,
+    );
     return null;
   }
 }

@@ -121,7 +121,7 @@ diskTest(
     const ending = node.ends();
     disk.fill(256 * 1024);
     assert.deepEqual(await ending, ENDED_BY_FULL_DISK);
-    assert.match(node.log(), /disk full[^"]*; free space or grow the volume, then restart/);
+    assert.match(node.log(), /disk full[^"]*; free space or expand the volume, then restart/);
     await load.progresses(100);
     disk.empty();
     node.start();

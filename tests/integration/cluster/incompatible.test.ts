@@ -41,7 +41,7 @@ test(
           await cluster.isReady(upgraded);
           await cluster.change("hand over", (admin) => admin.transferLeader(upgraded.name));
           await cluster.leader([upgraded]);
-          const versions = `${NEXT_VERSION}, this program supports ${NEXT_VERSION - 1}`;
+          const versions = `${NEXT_VERSION}, this version supports ${NEXT_VERSION - 1}`;
           const why = new RegExp(`log entry \\d+ needs feature version ${versions}: upgrade`);
           // Not acknowledged if the old node stops before it has confirmed the commit.
           const written = cluster.client([upgraded]).set("k", "written by the newer release");

@@ -80,7 +80,7 @@ async function assertRejected(file: string, ringFile: string): Promise<void> {
   truncateSync(incomplete, 5_000);
   const verified = await kv(["snapshot", "inspect", incomplete]);
   assert.equal(verified.code, 1);
-  assert.match(verified.stderr, /the file is cut off/);
+  assert.match(verified.stderr, /the file is truncated/);
 }
 
 test("a backup begins a new cluster that is ahead of everything clients have seen", async () => {

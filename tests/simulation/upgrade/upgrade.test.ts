@@ -44,9 +44,9 @@ test("a release that does not wait stops the nodes that are too old, not as dama
   const releases = [await load(hastyCommands)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
   assert.equal(violation?.promise, "no crash without a cause");
-  const why = `needs feature version ${NEXT_VERSION}, this program supports ${NEXT_VERSION - 1}: `;
+  const why = `needs feature version ${NEXT_VERSION}, this version supports ${NEXT_VERSION - 1}: `;
   assert.ok(violation.message.includes(`${why}upgrade`), violation.message);
-  assert.doesNotMatch(violation.message, /CORRUPT|remove it from the cluster/);
+  assert.doesNotMatch(violation.message, /CORRUPT|remove the member/);
 });
 
 test("a record format that changes node by node is noticed as another state", async () => {

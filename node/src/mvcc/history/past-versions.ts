@@ -195,7 +195,7 @@ export class PastVersions {
   }
 
   #missing({ version, modRevision }: StoredRecord): Error {
-    const what = `what version ${version} of a key, of revision ${modRevision}, superseded`;
+    const what = `the record before version ${version} (revision ${modRevision}) of a key`;
     return corrupt(this.#path, `${what} is missing`);
   }
 }

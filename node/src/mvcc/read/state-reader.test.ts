@@ -239,7 +239,7 @@ test("a row that does not decode is corruption that names the directory and the 
   const isCorrupt = (error: unknown): boolean =>
     error instanceof StorageError &&
     error.code === "CORRUPT" &&
-    error.message.includes("/data/state: row 026b6b does not decode");
+    error.message.includes("/data/state: row 026b6b can't be decoded");
   for (const damaged of [
     Uint8Array.of(),
     Uint8Array.of(9),

@@ -143,7 +143,7 @@ export class SnapshotDecoder {
       trailer.rows === this.#stream.rows &&
       trailer.bytes === this.#rowBytes &&
       trailer.crc === this.#crc;
-    if (!isWhole) throw new DecodeError("the trailer describes other rows than came");
+    if (!isWhole) throw new DecodeError("the trailer doesn't match the rows");
     this.#isComplete = true;
   }
 }

@@ -49,7 +49,7 @@ export function encodeChunk(chunk: Chunk): Uint8Array {
 export function decodeChunk(bytes: Uint8Array): Chunk {
   if (bytes.length > CHUNK_BYTES_MAX) throw new DecodeError(`a chunk of ${bytes.length} bytes`);
   const reader = new ByteReader(bytes);
-  if (reader.u32() !== MAGIC) throw new DecodeError("no chunk of a snapshot of version 1");
+  if (reader.u32() !== MAGIC) throw new DecodeError("not a snapshot chunk of version 1");
   const kind = chunkKind(reader.u8());
   const sequence = reader.u32();
   const payload = reader.bytes();

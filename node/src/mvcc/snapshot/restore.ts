@@ -77,7 +77,7 @@ export function forceNewCluster(
   { configuration, revision }: NewCluster,
 ): StateSummary {
   const [row] = engine.getMany([STATS_KEY]);
-  if (row === undefined) throw corrupt(engine.path, "there is no state");
+  if (row === undefined) throw corrupt(engine.path, "the state is missing");
   const stats = decodeRow({ path: engine.path, key: STATS_KEY }, row, decodeStats);
   const members = encodeConfiguration(configuration);
   const batch = engine.createBatch();

@@ -212,7 +212,7 @@ test("an import that did not end leaves a directory that cannot be opened as a s
   const chunks = drain(source);
   for (const chunk of chunks.slice(0, -1)) assert.ok(target.write(chunk));
   assert.equal(target.finish(), null);
-  assert.throws(() => StateMachine.open(engine), /none with the applied index/);
+  assert.throws(() => StateMachine.open(engine), /has data but no applied index/);
 });
 
 test("an export of a blank state is a blank state", () => {

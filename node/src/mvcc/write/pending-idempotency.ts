@@ -144,5 +144,8 @@ function load(
     blocks.close();
   }
   if (index.next === next) return { index, block };
-  throw corrupt(path, `idempotency records ${first} to ${index.next}, which should end at ${next}`);
+  throw corrupt(
+    path,
+    `idempotency records ${first} to ${index.next} found, expected up to ${next}`,
+  );
 }

@@ -76,5 +76,5 @@ test("names are unique and 1 to 63 long, addresses are not empty, members are bo
   assert.match(plan({ ...addition("x"), ...nowhere }), /address/);
   assert.match(plan({ type: "updateAddresses", nodeId: toNodeId(2), ...nowhere }), /address/);
   const full = { members: Array.from({ length: MEMBERS_MAX }, (_, n) => testMember(n + 1)) };
-  assert.match(plan(addition("x"), full), /there are 64 members/);
+  assert.match(plan(addition("x"), full), /the limit of 64 members is reached/);
 });

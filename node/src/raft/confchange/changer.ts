@@ -26,13 +26,13 @@ export function planConfiguration(
 ): ConfigurationPlan {
   if (change.type === "addLearner") return planAddition(current, change, index);
   const member = current.members.find(({ id }) => id === change.nodeId);
-  if (member === undefined) return invalid(`node ${change.nodeId} is no member`);
+  if (member === undefined) return invalid(`node ${change.nodeId} is not a member`);
   switch (change.type) {
     case "promote":
-      if (member.role === "voter") return invalid(`node ${member.id} is a voter already`);
+      if (member.role === "voter") return invalid(`node ${member.id} is already a voter`);
       return replaced(current, { ...withoutDemotion(member), role: "voter" });
     case "demote":
-      if (member.role === "learner") return invalid(`node ${member.id} is a learner already`);
+      if (member.role === "learner") return invalid(`node ${member.id} is already a learner`);
       if (isLastVoter(current, member.id)) return invalid(`node ${member.id} is the last voter`);
       return replaced(current, { ...member, role: "learner", demoted: true });
     case "remove":
@@ -53,11 +53,14 @@ function planAddition(
 ): ConfigurationPlan {
   const { name, incarnation, peerAddress, clientAddress } = change;
   if (name.length < 1 || name.length > MEMBER_NAME_LENGTH_MAX) {
-    return invalid(`the name ${JSON.stringify(name)} is not 1 to ${MEMBER_NAME_LENGTH_MAX} long`);
+    return invalid(
+      `the name ${JSON.stringify(name)} must have 1 to ${MEMBER_NAME_LENGTH_MAX} characters`,
+    );
   }
   const namesake = current.members.find((member) => member.name === name);
   if (namesake !== undefined) return invalid(`node ${namesake.id} has the name ${name}`);
-  if (current.members.length >= MEMBERS_MAX) return invalid(`there are ${MEMBERS_MAX} members`);
+  if (current.members.length >= MEMBERS_MAX)
+    return invalid(`the limit of ${MEMBERS_MAX} members is reached`);
   const error = addressError(change);
   if (error !== null) return invalid(error);
   const id = toNodeId(index);
@@ -79,7 +82,8 @@ function planAddresses(
 function addressError(change: Addition | Readdressing): string | null {
   for (const address of [change.peerAddress, change.clientAddress]) {
     if (address.length >= 1 && address.length <= MEMBER_ADDRESS_LENGTH_MAX) continue;
-    return `the address ${JSON.stringify(address)} is not 1 to ${MEMBER_ADDRESS_LENGTH_MAX} long`;
+    const quoted = JSON.stringify(address);
+    return `the address ${quoted} must have 1 to ${MEMBER_ADDRESS_LENGTH_MAX} characters`;
   }
   return null;
 }

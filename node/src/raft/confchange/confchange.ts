@@ -27,7 +27,7 @@ type Rejection = { readonly reason: RejectionReason; readonly detail: string };
 export function changeMembership(node: NodeState, id: number, change: MembershipChange): void {
   const { leadership, outbox } = node;
   if (leadership === null) {
-    outbox.reject(id, "notLeader", `node ${node.id} is not the leader of ${node.currentTerm}`);
+    outbox.reject(id, "notLeader", `node ${node.id} is not the leader of term ${node.currentTerm}`);
     return;
   }
   const rejection = rejectionOf(node, leadership, change);
@@ -44,7 +44,11 @@ export function changeMembership(node: NodeState, id: number, change: Membership
   const voters = votersOf(plan.configuration);
   if (changesVoters(change) && !hasQuorum(voters, (voter) => isLive(node, leadership, voter))) {
     const silent = voters.filter((voter) => !isLive(node, leadership, voter));
-    outbox.reject(id, "quorumAtRisk", `${change.type}: of voters ${voters}, ${silent} are silent`);
+    outbox.reject(
+      id,
+      "quorumAtRisk",
+      `${change.type}: of voters ${voters}, ${silent} are inactive`,
+    );
     return;
   }
   const entry = appendConfiguration(node, leadership, plan.configuration);
@@ -67,9 +71,9 @@ function rejectionOf(
   const peer = leadership.peers.get(change.nodeId);
   if (peer === undefined || keepsUp(node, peer)) return null;
   const gap = node.log.lastIndex - peer.matchIndex;
-  const silence = isRecentlyActive(node, peer) ? "" : " and is silent";
+  const silence = isRecentlyActive(node, peer) ? "" : ", and it is inactive";
   const limit = node.options.promotionGapMax;
-  const detail = `node ${peer.id} lacks ${gap} entries, ${limit} are allowed${silence}`;
+  const detail = `node ${peer.id} is ${gap} entries behind (at most ${limit})${silence}`;
   return { reason: "learnerLagging", detail };
 }
 
@@ -87,7 +91,10 @@ function keepsUp(node: NodeState, peer: PeerProgress): boolean {
 /** Why no change at all is possible now. */
 function changeObstacle(node: NodeState, leadership: Leadership): Rejection | null {
   if (node.transfer !== null) {
-    return { reason: "leaderNotReady", detail: `handing over to node ${node.transfer.target}` };
+    return {
+      reason: "leaderNotReady",
+      detail: `transferring leadership to node ${node.transfer.target}`,
+    };
   }
   if (!hasCommittedInTerm(node, leadership)) {
     return { reason: "leaderNotReady", detail: `nothing is committed in term ${node.currentTerm}` };

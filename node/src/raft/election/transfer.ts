@@ -11,11 +11,11 @@ import type { NodeId } from "../types.ts";
 export function transferLeadership(node: NodeState, id: number, wanted: NodeId | null): void {
   const { leadership, outbox } = node;
   if (leadership === null) {
-    outbox.reject(id, "notLeader", `node ${node.id} is not the leader of ${node.currentTerm}`);
+    outbox.reject(id, "notLeader", `node ${node.id} is not the leader of term ${node.currentTerm}`);
     return;
   }
   if (node.transfer !== null) {
-    outbox.reject(id, "leaderNotReady", `handing over to node ${node.transfer.target}`);
+    outbox.reject(id, "leaderNotReady", `transferring leadership to node ${node.transfer.target}`);
     return;
   }
   const target = wanted ?? mostCaughtUpVoter(node, leadership);
@@ -23,7 +23,7 @@ export function transferLeadership(node: NodeState, id: number, wanted: NodeId |
     outbox.reject(
       id,
       "transferFailed",
-      `${target === null ? "no other voter" : `node ${target} is no voter`}`,
+      `${target === null ? "no other voter" : `node ${target} is not a voter`}`,
     );
     return;
   }
@@ -82,5 +82,5 @@ export function finishTransfer(node: NodeState, leader: NodeId): void {
   if (transfer === null) return;
   node.transfer = null;
   if (leader !== node.id) node.outbox.transferred(transfer.id);
-  else node.outbox.reject(transfer.id, "transferFailed", `node ${node.id} leads again`);
+  else node.outbox.reject(transfer.id, "transferFailed", `node ${node.id} was elected again`);
 }

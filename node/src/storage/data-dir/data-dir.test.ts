@@ -177,7 +177,7 @@ describe("a data directory that cannot be served", () => {
       writeFileSync(join(path, "a-file-of-format-2"), "");
       rmSync(join(path, "LOCK"));
       const before = describeTree(path);
-      const message = /needs data directory format 2, this program supports 1: upgrade this node/;
+      const message = /needs data directory format 2, this version supports 1: upgrade this node/;
       assert.throws(() => open(path), { code: "NEWER_VERSION", message });
       assert.deepEqual(describeTree(path), before);
     });
@@ -211,7 +211,7 @@ describe("a data directory after a crash", () => {
       const notices: string[] = [];
       const directory = open(path, (text) => notices.push(text));
       assert.equal(directory.identity, null);
-      assert.match(notices[0] ?? "", /member\.new, a bootstrap cut short/);
+      assert.match(notices[0] ?? "", /member\.new, left by an interrupted bootstrap/);
       directory.bootstrap(ADDRESSES);
       directory.close();
     });

@@ -149,7 +149,9 @@ export class DataDir {
     const isMember = names.includes(MEMBER_DIRECTORY);
     checkFormat(this.path, names.includes(FORMAT_FILE), isMember);
     if (names.includes(UNFINISHED_MEMBER_DIRECTORY)) {
-      this.#notice(`removed ${this.path}/${UNFINISHED_MEMBER_DIRECTORY}, a bootstrap cut short`);
+      this.#notice(
+        `removed ${this.path}/${UNFINISHED_MEMBER_DIRECTORY}, left by an interrupted bootstrap`,
+      );
       realFiles.removeTree(`${this.path}/${UNFINISHED_MEMBER_DIRECTORY}`);
     }
     // A blank node has no data, so a key ring that it once had must not rule out another.
@@ -206,7 +208,7 @@ export function openDataDir(path: string, options: DataDirOptions): DataDir {
   try {
     mkdirSync(absolute, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    throw ioError(`make the data directory ${absolute}`, cause);
+    throw ioError(`create the data directory ${absolute}`, cause);
   }
   assertOurs(absolute);
   const lock = lockDirectory(absolute);

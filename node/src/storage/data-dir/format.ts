@@ -75,20 +75,22 @@ export function foreignError(path: string, names: readonly string[]): StorageErr
   const rest = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
   return new StorageError(
     "FOREIGN_DIRECTORY",
-    `${path} is not a data directory of KVCluster: it holds ${shown}${rest}; ` +
+    `${path} is not a KVCluster data directory: it contains ${shown}${rest}; ` +
       "choose an empty directory",
   );
 }
 
 export function checkFormat(path: string, hasFormat: boolean, isMember: boolean): void {
   const file = `${path}/${FORMAT_FILE}`;
-  if (!hasFormat && isMember) throw corrupt(file, "the file is missing beside a member's data");
+  if (!hasFormat && isMember)
+    throw corrupt(file, "the file is missing, but the directory has a member's data");
   if (!hasFormat) {
     writeAtomically(realFiles, file, new TextEncoder().encode(FORMAT_TEXT));
     return;
   }
   const text = readFormat(path);
-  if (text !== FORMAT_TEXT) throw corrupt(file, `it says ${JSON.stringify(text.slice(0, 80))}`);
+  if (text !== FORMAT_TEXT)
+    throw corrupt(file, `unexpected content ${JSON.stringify(text.slice(0, 80))}`);
 }
 
 /** Text that no build has written passes: `checkFormat` reports it as damage. */

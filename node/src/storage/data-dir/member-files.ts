@@ -123,10 +123,11 @@ export function readMember(files: Files, member: string): MemberRecord {
 export function readCurrent(files: Files, member: string): CurrentState {
   return readJson(files, `${member}/CURRENT`, (fields) => {
     const state = text(fields, "state");
-    if (stateNumber(state) === null) throw new TypeError(`${state} is no name of a state`);
+    if (stateNumber(state) === null)
+      throw new TypeError(`${state} is not the name of a state directory`);
     const { pendingSnapshot } = fields;
     if (pendingSnapshot === null) return { state, pendingSnapshot };
-    if (!isObject(pendingSnapshot)) throw new TypeError("pendingSnapshot is no object");
+    if (!isObject(pendingSnapshot)) throw new TypeError("pendingSnapshot is not an object");
     const index = toLogIndex(count(pendingSnapshot, "index"));
     const term = toTerm(count(pendingSnapshot, "term"));
     return { state, pendingSnapshot: { index, term } };
@@ -181,13 +182,13 @@ function isObject(value: unknown): value is Fields {
 
 function text(fields: Fields, name: string): string {
   const value = fields[name];
-  if (typeof value !== "string") throw new TypeError(`${name} is no text`);
+  if (typeof value !== "string") throw new TypeError(`${name} is not a string`);
   return value;
 }
 
 function count(fields: Fields, name: string): number {
   const value = fields[name];
-  if (typeof value !== "number") throw new TypeError(`${name} is no number`);
+  if (typeof value !== "number") throw new TypeError(`${name} is not a number`);
   return value;
 }
 

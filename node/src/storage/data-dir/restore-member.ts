@@ -128,7 +128,7 @@ async function importState(
 
 /** As at a bootstrap, its id is the index of the entry that its membership comes from. */
 function onlyMember(request: BootstrapRequest, index: LogIndex): Member {
-  if (index === 0) throw new BackupError("the backup is of a node that had no data yet");
+  if (index === 0) throw new BackupError("the backup was taken from a node without data");
   const { incarnation, name, peerAddress, clientAddress } = request;
   const id = toNodeId(index);
   return { id, incarnation, name, peerAddress, clientAddress, role: "voter" };

@@ -72,7 +72,10 @@ export class StoppedMember {
     this.identity = readMember(readOnlyFiles, member).identity;
     const divergence = readDivergence(readOnlyFiles, member);
     if (divergence !== null) {
-      throw corrupt(member, `the state differs from the others' at entry ${divergence.index}`);
+      throw corrupt(
+        member,
+        `the state diverged from the other members at entry ${divergence.index}`,
+      );
     }
     this.#current = readCurrent(readOnlyFiles, member);
     const { clusterId, name } = this.identity;

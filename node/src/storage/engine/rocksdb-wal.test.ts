@@ -130,7 +130,7 @@ test("a state with a gap is rejected, whatever made the gap", (context) =>
         (error) =>
           error instanceof StorageError &&
           error.code === "CORRUPT" &&
-          /a part of the state is missing: \d+ of the \d+ batches/.test(error.message),
+          /part of the state is missing: found \d+ of \d+ batches/.test(error.message),
       );
     } finally {
       await engine.close();

@@ -287,7 +287,8 @@ describe("torn writes", () => {
       const log = openLog(test.files, test.options);
       outcomes.add(log.lastIndex);
       assert.ok(log.lastIndex === 4 || log.lastIndex === 2);
-      if (test.notices.length > 0) assert.match(test.notices[0] ?? "", /cut \d+ bytes off \/log/);
+      if (test.notices.length > 0)
+        assert.match(test.notices[0] ?? "", /truncated \d+ bytes of \/log/);
       put(log, entries(log.lastIndex + 1, 6, 1));
       test.log = log;
       assert.equal(reopen(test).lastIndex, 6);

@@ -104,8 +104,8 @@ export class SegmentedLog {
     const last = contents.segments.at(-1);
     if (last !== undefined && contents.tornBytes > 0) {
       last.cutTail();
-      const cut = `cut ${contents.tornBytes} bytes off ${last.path} at byte ${last.end}`;
-      options.onNotice(`${cut}: a write that never was acknowledged`);
+      const cut = `truncated ${contents.tornBytes} bytes of ${last.path} at byte ${last.end}`;
+      options.onNotice(`${cut}: a torn write that was never acknowledged`);
     }
     for (const path of leftovers) {
       options.onNotice(`removed ${path}, which a crash left behind`);
@@ -307,7 +307,7 @@ export class SegmentedLog {
   #checkAppend({ hardState, blocks }: Frame): void {
     if (hardState.currentTerm < this.#hardState.currentTerm) {
       const terms = `${hardState.currentTerm} after ${this.#hardState.currentTerm}`;
-      throw new RangeError(`the current term cannot fall: ${terms}`);
+      throw new RangeError(`the current term cannot decrease: ${terms}`);
     }
     let next = blocks[0]?.firstIndex ?? this.lastIndex + 1;
     if (next <= this.baseIndex || next > this.lastIndex + 1) {
@@ -364,7 +364,7 @@ export class SegmentedLog {
     const sequence = found?.row.segment;
     const segment = this.#segments.find(({ header }) => header.sequence === sequence);
     if (found === null || segment === undefined) {
-      throw corrupt(this.#directory, `entry ${from} is in no frame`);
+      throw corrupt(this.#directory, `entry ${from} is missing from the log's index`);
     }
     const { firstIndex, count, position } = found.row;
     const bytes = segment.readPayload(position, firstIndex);

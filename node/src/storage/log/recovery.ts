@@ -94,7 +94,7 @@ class LogScan implements LogContents {
   #enter(path: string, header: SegmentHeader): void {
     const previous = this.segments.at(-1);
     if (previous !== undefined && header.previousEnd !== previous.end) {
-      const ends = `ends at byte ${previous.end}, ${path} was begun when it ended at`;
+      const ends = `ends at byte ${previous.end}, but ${path} expects it to end at`;
       throw corrupt(previous.path, `${ends} byte ${header.previousEnd}`);
     }
     const { firstIndex, previousTerm } = header;
@@ -104,7 +104,10 @@ class LogScan implements LogContents {
     }
     this.view.cutFrom(firstIndex);
     if (this.view.termAt(firstIndex - 1) !== previousTerm) {
-      throw corrupt(path, `entry ${firstIndex - 1} before it is not the one that it followed`);
+      throw corrupt(
+        path,
+        `entry ${firstIndex - 1} doesn't have the term that this segment expects`,
+      );
     }
   }
 
@@ -115,7 +118,7 @@ class LogScan implements LogContents {
   ): void {
     if (frame.hardState.currentTerm < this.hardState.currentTerm) {
       const terms = `${this.hardState.currentTerm} to ${frame.hardState.currentTerm}`;
-      throw corrupt(where, `the current term falls from ${terms}`);
+      throw corrupt(where, `the current term decreases from ${terms}`);
     }
     this.hardState = frame.hardState;
     const { firstIndex, entryCount: count, position } = frame;
@@ -149,7 +152,7 @@ export function findSegments(files: Files, directory: string, clusterId: Cluster
     const parsed = parseSegmentName(name);
     if (parsed !== null) named.push({ path, ...parsed });
     else if (name.endsWith(".log.tmp")) leftovers.push(path);
-    else throw new StorageError("FOREIGN_DIRECTORY", `${path} is no segment of a KVCluster log`);
+    else throw new StorageError("FOREIGN_DIRECTORY", `${path} is not a segment of a KVCluster log`);
   }
   named.sort((a, b) => a.sequence - b.sequence);
   const found = named.map(({ path, sequence, firstIndex }) => {

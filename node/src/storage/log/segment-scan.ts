@@ -46,7 +46,7 @@ export function scanSegment(
     if (header === null) break;
     if (header.position !== position || header.ordinal !== ordinal) {
       const found = `frame ${header.ordinal} of position ${header.position}`;
-      throw corrupt(`${path} at byte ${position}`, `${found} where frame ${ordinal} belongs`);
+      throw corrupt(`${path} at byte ${position}`, `found ${found}, expected frame ${ordinal}`);
     }
     const start = position + FRAME_HEADER_BYTES;
     const payload = bytes.subarray(start, start + header.payloadBytes);
@@ -66,7 +66,10 @@ function judgeTail(segment: SegmentToScan, end: number): number {
   if (written < end) return 0;
   const later = findFrame(segment, end + FRAME_ALIGNMENT);
   if (later !== null) {
-    throw corrupt(`${path} at byte ${end}`, `a damaged frame before a good one at byte ${later}`);
+    throw corrupt(
+      `${path} at byte ${end}`,
+      `a damaged frame precedes a valid one at byte ${later}`,
+    );
   }
   const header = decodeFrameHeader(bytes, end, salt);
   const headerIsMissing = isZero(bytes, end, Math.min(end + FRAME_HEADER_BYTES, bytes.length));
@@ -79,7 +82,7 @@ function judgeTail(segment: SegmentToScan, end: number): number {
     throw corrupt(
       `${path} at byte ${end}`,
       `the frame of entries ${header.firstIndex} to ${header.firstIndex + header.entryCount - 1} ` +
-        "has a wrong checksum although it was written whole",
+        "has a wrong checksum but isn't a torn write",
     );
   }
   return written + 1 - end;

@@ -109,7 +109,7 @@ export class CurrentReader implements StateReader {
   }
 
   get #current(): Source {
-    if (this.#source === null) throw new Error("a read came before the state was open");
+    if (this.#source === null) throw new Error("the state isn't open yet");
     return this.#source;
   }
 

@@ -37,9 +37,9 @@ test("the program's result is read from its termination message", () => {
 });
 
 test("a failure has the program's reason, or the kubelet's when that ended it", () => {
-  const cutOff = "the file is cut off after 5 bytes\n";
+  const cutOff = "the file is truncated after 5 bytes\n";
   assert.deepEqual(outcomeOf({ phase: "Failed", ...ended(cutOff) }), {
-    ...{ type: "failed", why: "the file is cut off after 5 bytes" },
+    ...{ type: "failed", why: "the file is truncated after 5 bytes" },
   });
   const late = { phase: "Failed", reason: "DeadlineExceeded", message: "too long" };
   assert.deepEqual(outcomeOf({ ...late, ...ended("Restoring") }), {
@@ -52,8 +52,8 @@ test("a failure has the program's reason, or the kubelet's when that ended it", 
 test("the result counts although an injected sidecar keeps the pod running", () => {
   const done = outcomeOf({ phase: "Running", ...ended('{"identity":{"clusterId":"abc"}}', 0) });
   assert.equal(done?.type, "restored");
-  const failed = { phase: "Running", ...ended("the file is cut off") };
-  assert.deepEqual(outcomeOf(failed), { type: "failed", why: "the file is cut off" });
+  const failed = { phase: "Running", ...ended("the file is truncated") };
+  assert.deepEqual(outcomeOf(failed), { type: "failed", why: "the file is truncated" });
   const conditions = [{ type: "DisruptionTarget", status: "True" }];
   assert.deepEqual(outcomeOf({ ...failed, conditions }), { type: "disrupted" });
 });

@@ -112,7 +112,7 @@ test("volume claims of an earlier cluster are left alone, and the user decides",
 });
 
 test("a rejected backup is reported, and tried again when the spec changes", () => {
-  const why = "the file is cut off after 5000 bytes";
+  const why = "the file is truncated after 5000 bytes";
   const failed = { ...ownClaim, restorePod: podWith({ type: "failed", why }) };
   assert.deepEqual(actionsFor(failed), []);
   assert.deepEqual(reasonsFor(failed), ["NotBootstrapped", "RestoreFailed", "RestoreFailed"]);
