@@ -48,9 +48,9 @@ class Owner {
   /** Renews through each node in turn. */
   async renew(forMs: number): Promise<void> {
     const endMs = this.nowMs + forMs;
-    for (let turn = 0; this.nowMs < endMs; turn += 1) {
+    for (let round = 0; this.nowMs < endMs; round += 1) {
       const { living } = this.#trio;
-      const replica = this.#trio.replica(living[turn % living.length] ?? 0);
+      const replica = this.#trio.replica(living[round % living.length] ?? 0);
       const sentAtMs = this.nowMs;
       const left = await this.wait(replica.lease({ lease: LEASE, renews: true }, DEADLINE_MS));
       if (typeof left === "number") {

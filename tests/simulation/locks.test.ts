@@ -18,7 +18,7 @@ const POLL_MS = 20;
 const RIVALS = 4;
 const DEATHS = 18;
 
-interface Place {
+interface Waiter {
   readonly lease: bigint;
   readonly key: Uint8Array;
   /** Until then, the owner may rely on its lease. */
@@ -27,7 +27,7 @@ interface Place {
 
 interface Holder {
   readonly token: number;
-  readonly place: Place;
+  readonly waiter: Waiter;
 }
 
 function etcdMutex(key: Uint8Array, lease: bigint): Command {
@@ -45,7 +45,7 @@ function etcdMutex(key: Uint8Array, lease: bigint): Command {
 class Contest {
   readonly #trio: VirtualCluster;
   readonly #sleepers: { readonly atMs: number; readonly wake: () => void }[] = [];
-  readonly #places: Place[] = [];
+  readonly #waiters: Waiter[] = [];
   #holder: Holder | null = null;
   #isOver = false;
   readonly tokens: number[] = [];
@@ -59,7 +59,7 @@ class Contest {
     return this.#trio.time.nowUs / 1000;
   }
 
-  /** Lets time pass, and wakes whoever waits for it. */
+  /** Lets time pass, and wakes the waiters. */
   async pass(ms: number): Promise<void> {
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
       await this.#trio.time.pass(5000);
@@ -83,18 +83,18 @@ class Contest {
 
   /** Takes the lock again and again. Every third time, it dies with it. */
   async compete(rival: number): Promise<void> {
-    for (let turn = 1; !this.#isOver; turn += 1) {
-      const place = await this.#queue(BigInt(rival * 1_000_000 + turn));
-      if (place === null) continue;
-      const token = await this.#waitForTurn(place);
+    for (let round = 1; !this.#isOver; round += 1) {
+      const waiter = await this.#queue(BigInt(rival * 1_000_000 + round));
+      if (waiter === null) continue;
+      const token = await this.#waitForLock(waiter);
       if (token === null) continue;
-      this.#take({ token, place });
-      await this.#keep(place, this.#nowMs + 3 * RENEWAL_MS);
-      if (turn % 3 === 0) continue;
+      this.#take({ token, waiter });
+      await this.#keep(waiter, this.#nowMs + 3 * RENEWAL_MS);
+      if (round % 3 === 0) continue;
       // It stops working before it asks for the end of its lease.
-      place.endsAtMs = Math.min(place.endsAtMs, this.#nowMs);
+      waiter.endsAtMs = Math.min(waiter.endsAtMs, this.#nowMs);
       await this.#ask((replica) =>
-        replica.propose({ type: "revokeLease", lease: place.lease }, DEADLINE_MS),
+        replica.propose({ type: "revokeLease", lease: waiter.lease }, DEADLINE_MS),
       );
     }
   }
@@ -102,7 +102,7 @@ class Contest {
   #take(holder: Holder): void {
     const before = this.#holder;
     if (before !== null) {
-      const leftMs = before.place.endsAtMs - this.#nowMs;
+      const leftMs = before.waiter.endsAtMs - this.#nowMs;
       if (leftMs > 0) this.violations.push(`${before.token} had ${leftMs} ms left`);
       if (holder.token <= before.token) {
         this.violations.push(`${holder.token} came after ${before.token}`);
@@ -112,46 +112,46 @@ class Contest {
     this.tokens.push(holder.token);
   }
 
-  async #queue(lease: bigint): Promise<Place | null> {
-    const place = { lease, key: Buffer.from(`job/${lease}`), endsAtMs: this.#nowMs + TTL_MS };
-    const { key } = place;
+  async #queue(lease: bigint): Promise<Waiter | null> {
+    const waiter = { lease, key: Buffer.from(`job/${lease}`), endsAtMs: this.#nowMs + TTL_MS };
+    const { key } = waiter;
     const grant = { type: "grantLease", lease, ttlMs: TTL_MS, owner: "", leasesMax: 99 } as const;
     const granted = await this.#ask((replica) => replica.propose(grant, DEADLINE_MS));
     if (granted?.type !== "granted") return null;
-    this.#places.push(place);
+    this.#waiters.push(waiter);
     const condition = { type: "absent" } as const;
     const put = { type: "put", key, value: key, lease, condition } as const;
     const command = lease % 2n === 0n ? put : etcdMutex(key, lease);
     const written = await this.#ask((replica) => replica.propose(command, DEADLINE_MS));
-    return written === null || written.type === "failed" ? null : place;
+    return written === null || written.type === "failed" ? null : waiter;
   }
 
   /** @returns the fencing token; null: the lease has ended */
-  async #waitForTurn(place: Place): Promise<number | null> {
-    while (this.#nowMs < place.endsAtMs) {
-      const line = await this.#ask(async (replica) => {
+  async #waitForLock(waiter: Waiter): Promise<number | null> {
+    while (this.#nowMs < waiter.endsAtMs) {
+      const queue = await this.#ask(async (replica) => {
         await replica.readBarrier(DEADLINE_MS);
-        return replica.reader.getMany(this.#places.map(({ key }) => key));
+        return replica.reader.getMany(this.#waiters.map(({ key }) => key));
       });
-      const own = line?.[this.#places.indexOf(place)];
-      const tokens = (line ?? []).flatMap((record) =>
+      const own = queue?.[this.#waiters.indexOf(waiter)];
+      const tokens = (queue ?? []).flatMap((record) =>
         record === undefined ? [] : [record.createRevision],
       );
       const isFirst = own !== undefined && own.createRevision === Math.min(...tokens);
-      if (isFirst && this.#nowMs < place.endsAtMs) return own.createRevision;
-      await this.#keep(place, this.#nowMs + POLL_MS);
+      if (isFirst && this.#nowMs < waiter.endsAtMs) return own.createRevision;
+      await this.#keep(waiter, this.#nowMs + POLL_MS);
     }
     return null;
   }
 
   /** Renews the lease whenever a fifth of its time has passed. */
-  async #keep(place: Place, untilMs: number): Promise<void> {
-    while (this.#nowMs < Math.min(untilMs, place.endsAtMs)) {
+  async #keep(waiter: Waiter, untilMs: number): Promise<void> {
+    while (this.#nowMs < Math.min(untilMs, waiter.endsAtMs)) {
       const sentAtMs = this.#nowMs;
-      if (place.endsAtMs - sentAtMs < TTL_MS - RENEWAL_MS) {
-        const renewal = { lease: place.lease, renews: true };
+      if (waiter.endsAtMs - sentAtMs < TTL_MS - RENEWAL_MS) {
+        const renewal = { lease: waiter.lease, renews: true };
         const leftMs = await this.#ask((replica) => replica.lease(renewal, DEADLINE_MS));
-        if (leftMs !== null) place.endsAtMs = sentAtMs + leftMs;
+        if (leftMs !== null) waiter.endsAtMs = sentAtMs + leftMs;
       }
       await this.#sleep(POLL_MS);
     }

@@ -1,4 +1,4 @@
-/** Adds runs up, and says how much time they cost and how much they simulated. */
+/** Prints the totals of many runs, and describes a failed seed. */
 import { Coverage } from "./checks/coverage.test-kit.ts";
 import type { Outcome } from "./simulator/simulation.test-kit.ts";
 
@@ -15,7 +15,7 @@ export function describeFailure(outcome: Outcome, events: number = EVENTS_SHOWN)
   if (violation === null) return `seed ${seed} passed`;
   const lines = trace.last(events).map((line) => clip(line, 400));
   return [
-    `seed ${seed} broke a promise after ${steps} steps, ` +
+    `seed ${seed} violated a property after ${steps} steps, ` +
       `${(simulatedUs / 1e6).toFixed(3)} s simulated`,
     violation.message,
     `scenario ${JSON.stringify(scenario)}`,

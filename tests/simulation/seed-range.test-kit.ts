@@ -5,7 +5,7 @@ import { describeFailure, inYears } from "./report.test-kit.ts";
 import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
 
-/** Questions answered in one run; one that did less proved nothing. */
+/** Requests completed in one run; one that did less proved nothing. */
 const RESPONSES_MIN = 50;
 
 /** What thirty seeds must have reached, and fewer in proportion; far below what they do reach. */
@@ -15,16 +15,16 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "admin remove done": 20,
   "admin transfer done": 15,
   "admin updateAddresses done": 1,
-  "answered batch": 250,
-  "answered compact": 150,
-  "answered delete": 500,
-  "answered deleteRange": 250,
-  "answered put": 2_500,
-  "answered read": 2_500,
-  "answered read at a revision": 250,
-  "answered scan": 500,
-  "answered transaction": 150,
-  "answered transaction rejected": 10,
+  "completed batch": 250,
+  "completed compact": 150,
+  "completed delete": 500,
+  "completed deleteRange": 250,
+  "completed put": 2_500,
+  "completed read": 2_500,
+  "completed read at a revision": 250,
+  "completed scan": 500,
+  "completed transaction": 150,
+  "completed transaction rejected": 10,
   "committed verifyHash": 10,
   crashes: 100,
   "elections won": 100,
@@ -49,7 +49,7 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "votes rejected": 10,
 };
 /** Each kind is rare, because a cluster may lose a minority for ever and nothing more. */
-const DAMAGES = ["flipBit", "misdirect", "loseVolume", "rotState"] as const;
+const DAMAGES = ["flipBit", "misdirect", "loseVolume", "corruptState"] as const;
 const DAMAGES_MIN = 6;
 const YEARS_MIN = 0.5;
 
@@ -88,8 +88,8 @@ export class SeedRange {
   async play(first: number, last: number): Promise<void> {
     for (let seed = first; seed <= last; seed += 1) {
       const outcome = await this.playOne(seed);
-      const responses = outcome.coverage.sum("answered ");
-      assert.ok(responses >= RESPONSES_MIN, `seed ${seed} did too little: ${responses} answers`);
+      const responses = outcome.coverage.sum("completed ");
+      assert.ok(responses >= RESPONSES_MIN, `seed ${seed} did too little: ${responses} responses`);
       this.#reached.add(outcome.coverage);
       this.#traces.set(seed, traceOf(outcome));
       this.#steps += outcome.steps;

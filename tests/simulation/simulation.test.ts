@@ -8,7 +8,7 @@ import { SeedRange } from "./seed-range.test-kit.ts";
 const range = await SeedRange.load(1, isLong ? 30 : 18);
 
 for (const [first, last] of range.portions(10)) {
-  test(`seeds ${first} to ${last} keep every promise and make progress`, () =>
+  test(`seeds ${first} to ${last} satisfy every property and make progress`, () =>
     range.play(first, last));
 }
 

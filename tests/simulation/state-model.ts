@@ -36,6 +36,6 @@ for (; total.commands < commands; seed += 1) {
 const seconds = Math.round(process.cpuUsage().user / 1e6);
 console.log(
   `no difference in seeds ${first} to ${seed - 1}: ${total.commands} commands, ` +
-    `${total.responses} answers, ${total.restarts} restarts, ${total.snapshots} snapshots, ` +
+    `${total.responses} responses, ${total.restarts} restarts, ${total.snapshots} snapshots, ` +
     `${total.rotations} rotations of the encryption key, ${seconds} s of processor time`,
 );

@@ -54,7 +54,7 @@ test("settings decode to what was encoded", () => {
   }
 });
 
-test("a command from the future is told apart from a damaged one", () => {
+test("a command from the future is distinguished from a damaged one", () => {
   const encoded = encodeCommand(header, changeTo({ featureVersion: 1, sealingKey }));
   const future = Uint8Array.from(encoded);
   future[0] = NEXT;
@@ -70,7 +70,7 @@ test("a command from the future is told apart from a damaged one", () => {
   );
 });
 
-test("a change to settings that this program can't follow is rejected before it is applied", () => {
+test("a change to settings that this version can't follow is rejected before it is applied", () => {
   const encoded = encodeCommand(header, changeTo({ featureVersion: NEXT, sealingKey }));
   assert.throws(() => decodeCommand(encoded), isFromTheFuture);
 });

@@ -25,18 +25,18 @@ const segment = toRevision(7);
 const { compare } = Buffer;
 
 test("history keys sort by newest segment, key and newest version, and round-trip", () => {
-  const places = HISTORY_SEGMENTS.toReversed().flatMap((segment) =>
+  const positions = HISTORY_SEGMENTS.toReversed().flatMap((segment) =>
     HARD_KEYS.toSorted(compare).flatMap((key) =>
       REVISIONS.toReversed().map((revision) => ({ segment, key, revision })),
     ),
   );
-  const stored = places.map(historyKey);
+  const stored = positions.map(historyKey);
   assert.deepEqual(stored.toSorted(compare), stored);
   for (const [at, bytes] of stored.entries()) {
     const { segment, key, revision } = decodeHistoryKey(bytes);
-    assert.equal(segment, places[at]?.segment);
-    assert.deepEqual(Buffer.from(key), Buffer.from(places[at]?.key ?? []));
-    assert.equal(revision, places[at]?.revision);
+    assert.equal(segment, positions[at]?.segment);
+    assert.deepEqual(Buffer.from(key), Buffer.from(positions[at]?.key ?? []));
+    assert.equal(revision, positions[at]?.revision);
   }
 });
 
@@ -90,12 +90,12 @@ test("ranges over current records and over history hold the same keys", () => {
 });
 
 test("event keys sort by revision and sub and decode to what they were", () => {
-  const places = REVISIONS.flatMap((revision) =>
+  const positions = REVISIONS.flatMap((revision) =>
     [0, 1, 2 ** 32 - 1].map((sub) => ({ revision, sub })),
   );
-  const stored = places.map(eventKey);
+  const stored = positions.map(eventKey);
   assert.deepEqual(stored.toSorted(compare), stored);
-  assert.deepEqual(stored.map(decodeEventKey), places);
+  assert.deepEqual(stored.map(decodeEventKey), positions);
 });
 
 test("the end of a prefix is the first key behind it", () => {

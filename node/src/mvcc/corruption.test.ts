@@ -1,4 +1,4 @@
-/** Rot in the state: whoever reads a row that cannot be read is told so, nobody is told wrong. */
+/** A read of a corrupt row must fail. No read may return wrong data. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
@@ -49,7 +49,7 @@ async function responseOf(read: () => unknown): Promise<unknown> {
   }
 }
 
-test("with any one row rotten every read is right or rejected", async () => {
+test("with any one row corrupt, every read is right or rejected", async () => {
   const sound = new MemoryEngine("sound");
   fill(sound);
   const rows = sound.approximateBytes();
@@ -57,7 +57,7 @@ test("with any one row rotten every read is right or rejected", async () => {
   for (let row = 0; row < rows; row += 1) {
     const engine = new MemoryEngine("rotten");
     fill(engine);
-    engine.rot((row + 0.5) / rows);
+    engine.corrupt((row + 0.5) / rows);
     for (const [what, read] of reads(engine)) {
       const response = await responseOf(read);
       if (response === "rejected") rejected += 1;

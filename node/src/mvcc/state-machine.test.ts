@@ -106,7 +106,7 @@ test("commands of one call see each other's effects, also over a range", () => {
   assert.equal(summary.keys, 1);
 });
 
-test("an entry that is no command this program knows is corruption, and nothing is applied", () => {
+test("an entry that is not a known command is corruption, and nothing is applied", () => {
   const { engine, state } = open();
   const good = commandEntry(1, put("a", "1"));
   const bad: Entry = { ...commandEntry(2, put("b", "1")), data: Uint8Array.of(1, 99) };
@@ -160,7 +160,7 @@ test("every replica notes its hash at the same entries, and the last ones are ke
   assert.deepEqual(reopened.summary, state.summary);
 });
 
-test("meta data that does not fit the data is corruption, told when the state is opened", () => {
+test("metadata that does not match the data is reported as corruption on opening", () => {
   const stats = {
     ...blankStats(),
     revision: toRevision(1),

@@ -2,7 +2,7 @@
 import { test } from "node:test";
 import { runModel } from "../../testing/mvcc/model-run.ts";
 
-test("the state answers as the model does, over crashes, snapshots and small limits", async () => {
+test("the state responds as the model does, over crashes, snapshots and small limits", async () => {
   for (let seed = 1; seed <= 16; seed += 1) {
     await runModel({ seed, engine: "memory", entries: 4000 });
   }

@@ -267,7 +267,7 @@ test("§5.4.2: entries of earlier terms are committed only with one of the curre
   assert.equal(raft.status().commitIndex, 6);
 });
 
-test("§5.4.3: after any fault, whoever leads has every committed entry", () => {
+test("§5.4.3: after any fault, the leader has every committed entry", () => {
   const cluster = ledCluster(3);
   propose(cluster, 1, "x");
   cluster.stabilize();

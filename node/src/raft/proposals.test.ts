@@ -57,7 +57,7 @@ function replicatingLeader(): Raft {
   return raft;
 }
 
-test("with two appends ahead entries gather for the next, until one is answered", () => {
+test("with two appends ahead entries gather for the next, until one gets a response", () => {
   const raft = replicatingLeader();
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), [1]);
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), [1]);
@@ -65,7 +65,7 @@ test("with two appends ahead entries gather for the next, until one is answered"
   assert.deepEqual(entriesTo(2, raft.step(proposals(2, 10))), []);
   const responded = raft.step([received(acknowledgement(2, 2, 5))]);
   assert.deepEqual(entriesTo(2, responded), [3]);
-  assert.deepEqual(entriesTo(3, responded), [], "its own two are not answered");
+  assert.deepEqual(entriesTo(3, responded), [], "its own two have no response");
 });
 
 test("entries that gather leave once the first of them is durable here, however far away", () => {
@@ -97,7 +97,7 @@ test("a message that is full waits for no response", () => {
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 600))), [2], "400 and 600 bytes fill it");
 });
 
-test("a commit is told at once, but with the entries where some gather", () => {
+test("a commit index is sent at once, or with the entries that are being batched", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));

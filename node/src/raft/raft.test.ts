@@ -137,13 +137,13 @@ test("a message for another node, as after a wipe, is ignored altogether", () =>
   assert.deepEqual([effects.messages, effects.messagesAfterWrite, effects.write], [[], [], null]);
 });
 
-test("heartbeats never tell a commit index beyond what the follower holds", () => {
+test("heartbeats never carry a commit index beyond what the follower holds", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
   const { messages } = raft.step(ticks(1));
-  const told = messages.flatMap((m) => (m.type === "heartbeat" ? [[m.to, m.leaderCommit]] : []));
-  assert.deepEqual(told, [
+  const sent = messages.flatMap((m) => (m.type === "heartbeat" ? [[m.to, m.leaderCommit]] : []));
+  assert.deepEqual(sent, [
     [2, 4],
     [3, 0],
   ]);
@@ -254,7 +254,7 @@ test("a snapshot at or below the commit index is ignored and acknowledged with t
   }
 });
 
-test("nobody campaigns before a committed change of the members is applied here", () => {
+test("no node campaigns before a committed change of the members is applied here", () => {
   const raft = loneMember();
   const data = encodeConfiguration({ members: [testMember(1), testMember(2)] });
   const change = { ...entry(4, 1), type: "configuration", data } as const;
@@ -268,7 +268,7 @@ test("nobody campaigns before a committed change of the members is applied here"
   );
 });
 
-test("a TimeoutNow that comes with the commit of a change is carried out after its apply", () => {
+test("a TimeoutNow that comes with the commit of a change is handled after its apply", () => {
   const raft = loneMember();
   const data = encodeConfiguration({ members: [testMember(1), testMember(3)] });
   const change = { ...entry(4, 1), type: "configuration", data } as const;
@@ -307,7 +307,7 @@ test("a TimeoutNow waits until the last of several committed changes is applied"
   assert.equal(vote?.type, "requestVote");
 });
 
-test("a leader that is barred tells another voter to take over and leads no more", () => {
+test("a leader that is barred asks another voter to take over and leads no more", () => {
   const raft = loneMember();
   elect(raft);
   const { term, lastIndex } = raft.status();
@@ -369,7 +369,7 @@ test("steps cost no more with a long log", () => {
   assert.equal(raft.termRuns().length, 1);
 });
 
-test("a large entry leaves once, however many heartbeats are answered before it arrives", () => {
+test("a large entry leaves once, however many heartbeat responses precede its arrival", () => {
   const raft = loneMember();
   elect(raft);
   const dataSentTo2 = ({ messages }: Effects): number[] =>

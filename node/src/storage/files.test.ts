@@ -80,7 +80,7 @@ for (const [name, withDirectory] of [
       });
     });
 
-    it("refuses to create what exists and to open what does not", () => {
+    it("fails to create an existing file and to open a missing one", () => {
       withDirectory((files, directory) => {
         files.create(`${directory}/a`).close();
         assert.throws(() => files.create(`${directory}/a`), StorageError);
@@ -181,7 +181,7 @@ describe("simulated files", () => {
     assert.equal(file.size(), 1024);
   });
 
-  it("stop at the chosen operation and until the crash is carried out", () => {
+  it("stop at the chosen operation and until the crash happens", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
     files.syncDirectory("/");

@@ -66,7 +66,7 @@ it("a store reports at once that it's too large, since nothing may follow", () =
 });
 
 describe("limits of the store", () => {
-  it("splits a group commit at its byte limit and answers every append", () => {
+  it("splits a group commit at its byte limit and responds to every append", () => {
     const test = watchedOn(newDisk(1));
     let done = 0;
     for (let index = 2; index <= 61; index += 1) {
@@ -167,7 +167,7 @@ describe("a disk that rejects", () => {
     });
   }
 
-  it("is fatal when it does not take the state either, though nobody waits for that", () => {
+  it("is fatal when it does not take the state either, though no caller waits for that", () => {
     const disk = newDisk(1);
     const test = watchedOn(disk);
     assert.ok(append(test, putEntries(2, 20, { valueBytes: 500 })));

@@ -136,7 +136,7 @@ describe("storage", () => {
     });
   });
 
-  it("shares one sync between appends that wait, and answers each of them once", async () => {
+  it("shares one sync between appends that wait, and responds to each once", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
       const order: string[] = [];
@@ -232,7 +232,7 @@ describe("storage: snapshots", () => {
 });
 
 describe("storage: what it rejects", () => {
-  it("refuses to open a damaged log and names the file", async () => {
+  it("rejects a damaged log and names the file", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));

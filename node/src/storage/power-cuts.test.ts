@@ -157,7 +157,7 @@ function leader(): { entries: readonly Entry[]; snapshot: ReturnType<typeof expo
 }
 
 describe("snapshot install", () => {
-  it("takes the place of state and log", () => {
+  it("replaces the state and the log", () => {
     const { entries, snapshot } = leader();
     const disk = newDisk(6);
     const test = openOn(disk);

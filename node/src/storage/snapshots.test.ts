@@ -1,4 +1,4 @@
-// What happens to a snapshot that is being read when another one takes the place of the state.
+// What happens to a snapshot that is being read when another one replaces the state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
@@ -73,16 +73,16 @@ test("the snapshot after that aborts the reading, which is never taken for the e
   assert.equal(disk.states.list().length, 1, "replaced states are removed");
 });
 
-test("a snapshot that finds no room is rejected, and the member goes on with its state", () => {
+test("a snapshot that doesn't fit is rejected, and the member goes on with its state", () => {
   const disk = newDisk(1);
   const store = openOn(disk);
   append(store, putEntries(2, 20, { valueBytes: 30_000 }));
   apply(store, 20);
   const snapshot = exportFrom(storeWith(40));
-  disk.states.room = 1000;
+  disk.states.availableBytes = 1000;
   assert.equal(installInto(store, snapshot), false);
   store.storage.excess();
   assert.equal(apply(store, 20)?.summary.appliedIndex, 20);
-  disk.states.room = Number.POSITIVE_INFINITY;
+  disk.states.availableBytes = Number.POSITIVE_INFINITY;
   assert.ok(installInto(store, snapshot));
 });

@@ -95,7 +95,7 @@ function drawLeaseCommand(draw: Draw, revision: number): Command {
   const lease = drawLease(draw);
   const kind = draw(7);
   if (kind < 4) {
-    // Every other grant has room, however many leases there are.
+    // Half of the grants are within the limit, however many leases there are.
     const leasesMax = draw(2) === 0 ? LEASES.length : draw(LEASES.length + 1);
     return { type: "grantLease", lease, ttlMs: draw(2 ** 40), owner: `o${draw(9)}`, leasesMax };
   }

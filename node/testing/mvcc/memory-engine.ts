@@ -1,7 +1,7 @@
 /**
- * The engine's twin in memory, for the simulator and for tests: the same contract, and the same way
- * to lose data. A crash keeps everything synced and, of the batches after that, any prefix, as a
- * write-ahead log does. A copy-on-write tree makes pinned iterators and crash points cheap.
+ * An in-memory `Engine` for the simulator and for tests. Like RocksDB's write-ahead log, a crash
+ * keeps everything synced and any prefix of the later batches. A copy-on-write tree makes iterators
+ * and crash points cheap.
  */
 import sortedBTree from "sorted-btree";
 import type {
@@ -44,7 +44,7 @@ export class MemoryEngine implements Engine {
   /** The tree after each batch that is not durable yet, oldest first. */
   #unsynced: Tree[] = [];
   /** Keys of rows that cannot be read any more. */
-  readonly #rotten = new Set<string>();
+  readonly #corruptRows = new Set<string>();
   #rejection: Error | undefined;
   #isClosed = false;
 
@@ -69,7 +69,7 @@ export class MemoryEngine implements Engine {
     const kept = Math.min(keepUnsynced, this.#unsynced.length);
     survivor.#durable = this.#unsynced[kept - 1] ?? this.#durable;
     survivor.#tree = survivor.#durable.clone();
-    for (const key of this.#rotten) survivor.#rotten.add(key);
+    for (const key of this.#corruptRows) survivor.#corruptRows.add(key);
     this.#isClosed = true;
     return survivor;
   }
@@ -81,12 +81,12 @@ export class MemoryEngine implements Engine {
 
   /**
    * Bit rot as RocksDB sees it: the row's checksum is wrong, so reading it fails until it is
-   * written again. @param place which row, from 0 to 1. @returns its key; null without rows
+   * written again. @param fraction which row, from 0 to 1. @returns its key; null without rows
    */
-  rot(place: number): Uint8Array | null {
-    const key = this.#tree.keysArray()[Math.floor(place * this.#tree.size)];
+  corrupt(fraction: number): Uint8Array | null {
+    const key = this.#tree.keysArray()[Math.floor(fraction * this.#tree.size)];
     if (key === undefined) return null;
-    this.#rotten.add(key);
+    this.#corruptRows.add(key);
     return toBytes(key);
   }
 
@@ -160,7 +160,7 @@ export class MemoryEngine implements Engine {
       this.#tree.set(key, plusOne(this.#tree.get(key)));
       return;
     }
-    this.#rotten.delete(key);
+    this.#corruptRows.delete(key);
     if (operation.value === null) this.#tree.delete(key);
     else this.#tree.set(key, operation.value);
   }
@@ -170,7 +170,7 @@ export class MemoryEngine implements Engine {
   }
 
   #assertSound(key: string): void {
-    if (this.#rotten.size === 0 || !this.#rotten.has(key)) return;
+    if (this.#corruptRows.size === 0 || !this.#corruptRows.has(key)) return;
     throw corrupt(this.path, `block checksum mismatch at row ${toBytes(key).toString("hex")}`);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * One run of the model test, drawn from a seed: random commands against the state storage, whose
- * responses must be those of the reference model. One replica applies new commands; another one
- * follows with other limits and in other portions, or gets a snapshot. Both restart and lose power.
+ * One seeded run of the model test: random commands against the MVCC store, which must respond like
+ * the reference model. One replica applies new commands. Another follows with different limits and
+ * batch sizes, or gets a snapshot. Both restart and lose power.
  */
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
@@ -73,8 +73,8 @@ export async function runModel(options: ModelOptions): Promise<ModelStats> {
   try {
     await run.play(entries);
   } catch (cause) {
-    const place = `seed ${seed} on ${engine}, after entry ${run.lastIndex} of ${entries}`;
-    throw new Error(`the state differs from the model: ${place}`, { cause });
+    const position = `seed ${seed} on ${engine}, after entry ${run.lastIndex} of ${entries}`;
+    throw new Error(`the state differs from the model: ${position}`, { cause });
   } finally {
     await run.close();
   }

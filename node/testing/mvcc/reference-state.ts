@@ -1,7 +1,7 @@
 /**
- * The state machine once more, as simply as it can be said: all versions of each key in an array.
- * What the real one responds, at any revision, must be what this one responds. Nothing is removed,
- * so that a read that a compaction has overtaken can be judged too.
+ * The reference model of the state machine, which keeps all versions of each key in an array. The
+ * real one must give the same responses at any revision. Nothing is deleted, so that a read that
+ * raced with a compaction can be checked too.
  */
 import type {
   Command,
@@ -301,9 +301,9 @@ export class ReferenceState {
       if (group !== null && groups.has(group)) continue;
       count += 1;
       const value = request.keysOnly ? EMPTY : record.value;
-      const places = rows.length + groups.size;
+      const items = rows.length + groups.size;
       size += group === null ? key.length + value.length : group.length;
-      isFull ||= places === request.limit || (places > 0 && size > request.bytesMax);
+      isFull ||= items === request.limit || (items > 0 && size > request.bytesMax);
       if (isFull) continue;
       if (group !== null) groups.add(group);
       else rows.push({ key: bytes(key), record: { ...record, value } });

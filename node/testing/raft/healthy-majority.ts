@@ -1,7 +1,4 @@
-/**
- * The promise of progress: whichever majority of the voters is left, healthy and connected, elects
- * a leader and commits a write.
- */
+/** Checks liveness: any healthy, connected majority of the voters elects a leader and commits. */
 import assert from "node:assert/strict";
 import {
   type Configuration,

@@ -1,7 +1,7 @@
 /**
- * A deterministic cluster in memory: real cores, a network whose links can be cut, held, reordered
- * and duplicated, disks whose writes can be held. Every step is checked against the invariants and
- * told to `trace`. It decides nothing: what a script does not ask for does not happen.
+ * A deterministic in-memory cluster of real Raft cores. Its links can be cut, held, reordered and
+ * duplicated, and its disk writes can be held. Every step is checked against the invariants and
+ * reported to `trace`. Nothing happens unless the test asks for it.
  */
 import {
   ClusterInvariants,
@@ -64,7 +64,7 @@ export interface TestNode {
   inbox: Input[];
 }
 
-/** What a driver would have told its clients. */
+/** What a driver would have returned to its clients. */
 export interface Outcome {
   readonly id: number;
   readonly node: number;
@@ -261,7 +261,7 @@ export class TestCluster {
     const raft = this.nodes.get(message.to)?.raft ?? null;
     const link = `${message.from}->${message.to}`;
     if (raft === null) {
-      this.trace(`${link} ${message.type} finds nobody`);
+      this.trace(`${link} ${message.type} has no receiver`);
       return;
     }
     this.trace(`${message.to} receives ${message.type} from ${message.from}`);
@@ -314,7 +314,7 @@ export class TestCluster {
     const { from, to, snapshot } = packet;
     const target = this.nodes.get(to);
     if (target === undefined || target.raft === null) {
-      this.trace(`${from}->${to} snapshot finds nobody`);
+      this.trace(`${from}->${to} snapshot has no receiver`);
       this.#reportSnapshot(packet, false);
     } else if (packet.isAccepted === true) {
       this.#install(target, packet);
@@ -355,7 +355,7 @@ export class TestCluster {
     const { from, to, snapshot } = packet;
     if ((this.nodes.get(from)?.raft ?? null) === null) return;
     const { index } = snapshot.metadata;
-    this.trace(`${from} is told: snapshot for ${to} ${delivered ? "delivered" : "not delivered"}`);
+    this.trace(`${from} learns: snapshot for ${to} ${delivered ? "delivered" : "not delivered"}`);
     this.step(from, [{ type: "snapshotSent", to: toNodeId(to), index, delivered }]);
   }
 

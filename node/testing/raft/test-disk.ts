@@ -1,6 +1,6 @@
 /**
  * The disk and the state machine of one member in a test: what is written but not yet durable is
- * lost by `crash`. Writes are carried out in the order in which they were issued.
+ * lost by `crash`. Writes complete in the order in which they were issued.
  */
 import type {
   Entry,

@@ -15,14 +15,14 @@ export function formatConfiguration(configuration: Configuration): string {
 
 /** `5/2 "x"`: index 5, term 2, a command; longer data is cut. */
 export function formatEntry(entry: Entry): string {
-  const place = `${entry.index}/${entry.term}`;
-  if (entry.type === "noop") return `${place} noop`;
+  const position = `${entry.index}/${entry.term}`;
+  if (entry.type === "noop") return `${position} noop`;
   if (entry.type === "configuration") {
-    return `${place} ${formatConfiguration(decodeConfiguration(entry.data))}`;
+    return `${position} ${formatConfiguration(decodeConfiguration(entry.data))}`;
   }
   const text = decoder.decode(entry.data);
   const shown = text.length > 20 ? `"${text.slice(0, 8)}…" ${text.length} bytes` : `"${text}"`;
-  return `${place} ${shown}`;
+  return `${position} ${shown}`;
 }
 
 export function formatEntries(entries: readonly Entry[]): string {

@@ -1,6 +1,6 @@
 /**
  * One core on its own, with hand-made messages: for tests of a single rule. Node 1 of three voters,
- * unless told otherwise; its log begins after index 3, term 1.
+ * by default; its log begins after index 3, term 1.
  */
 import {
   type AppendEntries,

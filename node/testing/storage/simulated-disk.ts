@@ -47,7 +47,7 @@ export const SIMULATED_STORAGE: StorageOptions = {
 export class SimulatedStates implements StateDirectories {
   readonly #engines = new Map<string, MemoryEngine>();
   /** Free space; tests may lower it. */
-  room: number = Number.POSITIVE_INFINITY;
+  availableBytes: number = Number.POSITIVE_INFINITY;
 
   open(name: string, done: (engine: Engine) => void): void {
     const found = this.#engines.get(name);
@@ -75,13 +75,13 @@ export class SimulatedStates implements StateDirectories {
   }
 
   freeBytes(): number {
-    return this.room;
+    return this.availableBytes;
   }
 
   /** Damages one row of the last state. @returns its name for messages; null when none is there */
-  rot(random: () => number): string | null {
+  corrupt(random: () => number): string | null {
     const name = this.list().at(-1) ?? "";
-    const key = this.#engines.get(name)?.rot(random()) ?? null;
+    const key = this.#engines.get(name)?.corrupt(random()) ?? null;
     return key === null ? null : `${name}, row ${Buffer.from(key).toString("hex")}`;
   }
 
@@ -137,7 +137,7 @@ export class SimulatedDisk {
   }
 
   /** Flips one bit of a log segment. @returns where, for the failure message */
-  rotLog(): string {
+  corruptLog(): string {
     const directory = logDirectory(`${SIMULATED_ROOT}/${MEMBER_DIRECTORY}`);
     const names = this.files.list(directory);
     const path = `${directory}/${names[Math.floor(this.random() * names.length)] ?? ""}`;
@@ -147,8 +147,8 @@ export class SimulatedDisk {
   }
 
   /** A block of the state rots: reading it fails, as its checksum says. @returns where */
-  rotState(): string | null {
-    return this.states.rot(this.random);
+  corruptState(): string | null {
+    return this.states.corrupt(this.random);
   }
 
   #logOptions(): LogOptions {

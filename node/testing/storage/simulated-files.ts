@@ -1,7 +1,6 @@
 /**
- * The twin of the real file system, in memory: a crash loses what was not synced, wholly or in
- * part, names included; writes and syncs fail on demand; bits flip. Everything random comes from
- * the generator it is given, so one seed replays one history.
+ * An in-memory file system with fault injection. A crash loses some or all of what wasn't synced,
+ * including names. Writes and syncs fail on demand, and bits flip. A seed reproduces a run.
  */
 import { ioError } from "../../src/mvcc/errors.ts";
 import type { Files, OpenFile } from "../../src/storage/files.ts";
@@ -59,7 +58,7 @@ export class SimulatedFiles implements Files {
   readonly #root = new SimulatedDirectory();
   readonly #random: () => number;
   readonly #failures: { operation: FaultyOperation; code: string }[] = [];
-  #life = 0;
+  #nodeProcess = 0;
   #operations = 0;
   #crashAt = Number.POSITIVE_INFINITY;
   #capacityBytes = Number.POSITIVE_INFINITY;
@@ -84,7 +83,7 @@ export class SimulatedFiles implements Files {
 
   /** Loses what was not durable and closes every file of the life before. */
   crash(): void {
-    this.#life += 1;
+    this.#nodeProcess += 1;
     this.#crashAt = Number.POSITIVE_INFINITY;
     this.#failures.length = 0;
     this.#root.crash(this.#random);
@@ -175,10 +174,11 @@ export class SimulatedFiles implements Files {
   }
 
   #handle(path: string, inode: SimulatedInode): OpenFile {
-    const life = this.#life;
+    const nodeProcess = this.#nodeProcess;
     let isOpen = true;
     const alive = (): SimulatedInode => {
-      if (!isOpen || life !== this.#life) throw ioError(`use ${path}`, systemError("EBADF"));
+      if (!isOpen || nodeProcess !== this.#nodeProcess)
+        throw ioError(`use ${path}`, systemError("EBADF"));
       return inode;
     };
     const sync = (): void => {

@@ -1,8 +1,6 @@
 /**
- * Log and state on a simulated disk, all in the caller's thread: the shipped code on both sides of
- * the thread boundary, with a writer thread of simulated time between them. It works on one batch
- * of requests at a time and answers when the disk would be done. Whatever the disk loses or breaks,
- * the code that has to cope with it is the code that ships.
+ * Runs the real storage code on a simulated disk, in the caller's thread. A simulated writer thread
+ * handles one batch of requests at a time, and responds when the disk would have finished.
  */
 
 import { EngineReader, READER_DEFAULTS, type ReaderOptions } from "../../src/mvcc/index.ts";
@@ -57,7 +55,7 @@ export interface SimulatedStorageSetup extends StorageListeners {
 export interface SimulatedStorage {
   readonly storage: Storage;
   readonly recovered: Recovered;
-  /** Ends this life: nothing is carried out or called back any more. Then crash the disk or not. */
+  /** Ends this life: nothing is executed or called back any more. Then crash the disk or not. */
   kill(): void;
 }
 

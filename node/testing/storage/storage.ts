@@ -155,7 +155,7 @@ function waitFor<T>(test: TestStorage, begin: (done: (value: T) => void) => void
   const responses: T[] = [];
   begin((value) => responses.push(value));
   test.runtime.run();
-  assert.ok(responses.length === 1 || test.isDown(), "every request is answered once");
+  assert.ok(responses.length === 1 || test.isDown(), "every request gets one response");
   return responses[0];
 }
 

@@ -1,7 +1,6 @@
 /**
- * The one log that the cluster agreed on, as the checker pieces it together from what every node
- * wrote and committed: an entry once committed anywhere is committed for ever, with the same bytes
- * (state machine safety, Figure 3 of the paper). Runs the model over it.
+ * Reconstructs the committed log from what each node wrote and committed, and runs the model over
+ * it. An entry that is committed anywhere must never change (State Machine Safety, Figure 3).
  */
 import { inspect, isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
@@ -11,7 +10,7 @@ import type { StateSummary } from "../../../node/src/replica/index.ts";
 import type { System } from "../system.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import { Model } from "./model.test-kit.ts";
-import { promise } from "./violation.test-kit.ts";
+import { assertProperty } from "./violation.test-kit.ts";
 
 interface KnownEntry {
   readonly entry: Entry;
@@ -78,9 +77,9 @@ export class CommittedLog {
       return;
     }
     const where = (): string => `entry ${entry.index} of term ${entry.term}`;
-    promise(known.digest === digest, "log matching", () => `${where()} has two contents`);
+    assertProperty(known.digest === digest, "log matching", () => `${where()} has two contents`);
     if (previousTerm === null) return;
-    promise(
+    assertProperty(
       known.previousTerm === null || known.previousTerm === previousTerm,
       "log matching",
       () => `${where()} follows terms ${known.previousTerm} and ${previousTerm}`,
@@ -92,16 +91,16 @@ export class CommittedLog {
   committed(index: number, term: number, who: string): void {
     const agreed = this.#terms[index];
     if (agreed !== undefined) {
-      promise(agreed === term, "state machine safety", () => {
+      assertProperty(agreed === term, "state machine safety", () => {
         return `${who} commits ${index} with term ${term}, committed before with term ${agreed}`;
       });
       return;
     }
-    promise(index === this.lastIndex + 1, "state machine safety", () => {
+    assertProperty(index === this.lastIndex + 1, "state machine safety", () => {
       return `${who} commits ${index} after ${this.lastIndex}`;
     });
     const known = this.#known.get(index * TERMS_MAX + term);
-    promise(known !== undefined, "state machine safety", () => {
+    assertProperty(known !== undefined, "state machine safety", () => {
       return `${who} commits ${index} of term ${term}, which no node wrote`;
     });
     this.#terms.push(term);
@@ -113,7 +112,7 @@ export class CommittedLog {
     const { configuration, configurationIndex, commitIndex } = status;
     if (configurationIndex === 0 || configurationIndex > commitIndex) return;
     const agreed = this.#configurations.get(configurationIndex);
-    promise(isDeepStrictEqual(configuration, agreed), "members by the log", () => {
+    assertProperty(isDeepStrictEqual(configuration, agreed), "members by the log", () => {
       const members = [configuration, agreed].map((one) => JSON.stringify(one?.members));
       return `${who} has ${members[0]} of ${configurationIndex}, committed is ${members[1]}`;
     });
@@ -123,36 +122,36 @@ export class CommittedLog {
   applied(summary: StateSummary, who: string): void {
     const { appliedIndex: index } = summary;
     const milestone = this.#milestones[index];
-    promise(milestone !== undefined, "apply only what is committed", () => {
+    assertProperty(milestone !== undefined, "apply only what is committed", () => {
       return `${who} applied ${index}, committed is ${this.lastIndex}`;
     });
     const { revision, compactRevision, keys } = milestone;
-    promise(summary.appliedTerm === this.#terms[index], "applied term", () => {
+    assertProperty(summary.appliedTerm === this.#terms[index], "applied term", () => {
       return `${who} says term ${summary.appliedTerm} at ${index}, not ${this.#terms[index]}`;
     });
-    promise(summary.revision === revision, "one revision per command", () => {
+    assertProperty(summary.revision === revision, "one revision per command", () => {
       return `${who} is at revision ${summary.revision} after ${index}, not ${revision}`;
     });
-    promise(summary.compactRevision === compactRevision, "compaction by the log", () => {
+    assertProperty(summary.compactRevision === compactRevision, "compaction by the log", () => {
       const found = `${summary.compactRevision} at ${index}`;
       return `${who} is compacted to ${found}, not ${compactRevision}`;
     });
-    promise(summary.keys === keys, "same state", () => {
+    assertProperty(summary.keys === keys, "same state", () => {
       return `${who} counts ${summary.keys} keys after ${index}, not ${keys}`;
     });
     milestone.hash ??= summary.hash;
-    promise(summary.hash === milestone.hash, "same state", () => {
+    assertProperty(summary.hash === milestone.hash, "same state", () => {
       return `${who} has hash ${summary.hash} after ${index}, another node ${milestone.hash}`;
     });
   }
 
-  /** A node told its own client the result of a command. */
+  /** A node returned the result of a command to its own client. */
   checkResult(origin: number, sequence: number, result: CommandResult): void {
     const proposal = `${origin}/${sequence}`;
     const index = this.#proposals.get(proposal);
-    promise(index !== undefined, "answer only what is committed", () => proposal);
+    assertProperty(index !== undefined, "respond only with what is committed", () => proposal);
     const expected = this.#milestones[index]?.result;
-    promise(isDeepStrictEqual(result, expected), "same response everywhere", () => {
+    assertProperty(isDeepStrictEqual(result, expected), "same response everywhere", () => {
       return `${proposal} at ${index}: ${inspect(result)}, not ${inspect(expected)}`;
     });
   }
@@ -164,7 +163,7 @@ export class CommittedLog {
       const { header, command } = this.#kv.decodeCommand(entry.data);
       proposal = `${header.origin}/${header.sequence}`;
       const first = this.#proposals.get(proposal);
-      promise(first === undefined, "a proposal takes effect at most once", () => {
+      assertProperty(first === undefined, "a proposal takes effect at most once", () => {
         return `${command.type} ${proposal} is committed at ${first} and at ${entry.index}`;
       });
       this.#proposals.set(proposal, entry.index);

@@ -1,7 +1,7 @@
 /**
- * What clients were told, held against the committed log. The revision orders everything, so
- * linearizability is: a response's revision is above those of all responses given before its
- * question was asked, and the response is what the history says at a revision between then and now.
+ * Checks the clients' responses for linearizability against the committed log. Revisions order all
+ * operations, so a response must match the model at some revision between the highest one returned
+ * before the request started and the current one.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -14,7 +14,7 @@ import type { GetResult, ScanRequest, ScanResult } from "../../../node/src/repli
 import type { CommittedLog } from "./committed-log.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import { keyText, type Model, sameRecord } from "./model.test-kit.ts";
-import { promise } from "./violation.test-kit.ts";
+import { assertProperty } from "./violation.test-kit.ts";
 
 /** A question as it was asked. */
 export interface Asked {
@@ -30,8 +30,8 @@ export class History {
   readonly #claimed = new Set<number>();
   readonly #rejected: CommandWithValue[] = [];
   readonly #nowUs: () => number;
-  /** When each new highest revision was first told, oldest first. */
-  readonly #told: { readonly atUs: number; readonly revision: number }[] = [];
+  /** When each new highest revision was first returned, oldest first. */
+  readonly #reported: { readonly atUs: number; readonly revision: number }[] = [];
   /** By member, the latest entry whose state it has served without a barrier. */
   readonly #served = new Map<number, number>();
   #floor = 0;
@@ -42,7 +42,7 @@ export class History {
     this.#nowUs = nowUs;
   }
 
-  /** The highest revision that any client was told of. */
+  /** The highest revision that any client has seen. */
   get floor(): number {
     return this.#floor;
   }
@@ -51,20 +51,24 @@ export class History {
     return { floor: this.#floor };
   }
 
-  /** A command was answered with a result. */
+  /** A command was returned with a result. */
   wrote(asked: Asked, command: Command, result: CommandResult): void {
     const { revision } = result;
     const what = (): string => `${describe(result)} for ${describe(command)}`;
-    promise(revision >= asked.floor, "answers follow real time", () => {
-      return `${what()} after revision ${asked.floor} was answered`;
+    assertProperty(revision >= asked.floor, "responses follow real time", () => {
+      return `${what()} after revision ${asked.floor} was returned`;
     });
-    promise(revision <= this.#model.revision, "answer only what is committed", what);
+    assertProperty(revision <= this.#model.revision, "respond only with what is committed", what);
     if (isEffective(result)) {
-      promise(revision > asked.floor, "answers follow real time", () => {
-        return `${what()} after revision ${asked.floor} was answered`;
+      assertProperty(revision > asked.floor, "responses follow real time", () => {
+        return `${what()} after revision ${asked.floor} was returned`;
       });
-      promise(this.#model.commandAt(revision) !== undefined, "acknowledged writes stay", what);
-      promise(
+      assertProperty(
+        this.#model.commandAt(revision) !== undefined,
+        "acknowledged writes stay",
+        what,
+      );
+      assertProperty(
         sameCommand(this.#model.commandAt(revision), command),
         "acknowledged writes stay",
         () => {
@@ -72,11 +76,11 @@ export class History {
           return `${what()}, but that revision was made by ${maker}`;
         },
       );
-      promise(!this.#claimed.has(revision), "one revision per command", what);
+      assertProperty(!this.#claimed.has(revision), "one revision per command", what);
       this.#claimed.add(revision);
     }
     const kind = command.type;
-    this.#coverage.count(`answered ${kind}${result.type === "failed" ? " rejected" : ""}`);
+    this.#coverage.count(`completed ${kind}${result.type === "failed" ? " rejected" : ""}`);
     this.#raise(revision);
   }
 
@@ -92,15 +96,15 @@ export class History {
     const what = (): string =>
       `${keyText(key)} = ${record?.modRevision ?? "absent"} since ${asked.floor}, ` +
       `history ${versions.map((version) => version.revision).join(" ")}`;
-    promise(this.#wasSo(versions, record, asked.floor), "linearizable reads", what);
-    this.#coverage.count("answered read");
+    assertProperty(this.#wasSo(versions, record, asked.floor), "linearizable reads", what);
+    this.#coverage.count("completed read");
     if (record !== undefined) this.#raise(record.modRevision);
   }
 
   /** A member serves a stale read. Whatever happened to its process, it must not go back. */
   served(member: number, appliedIndex: number): void {
     const before = this.#served.get(member) ?? 0;
-    promise(appliedIndex >= before, "stale reads are of the past", () => {
+    assertProperty(appliedIndex >= before, "stale reads are of the past", () => {
       return `node ${member} serves entry ${appliedIndex} after it has served ${before}`;
     });
     this.#served.set(member, appliedIndex);
@@ -115,11 +119,11 @@ export class History {
     const what = (): string =>
       `${keyText(key)} = ${record?.modRevision ?? "absent"}, said to be ${ageUs} µs old; ` +
       `history ${versions.map((version) => version.revision).join(" ")}`;
-    promise(this.#wasSo(versions, record, 0), "stale reads are of the past", what);
+    assertProperty(this.#wasSo(versions, record, 0), "stale reads are of the past", what);
     const floor = ageUs === null ? 0 : this.#floorAt(this.#nowUs() - ageUs);
-    promise(this.#wasSo(versions, record, floor), "linearizable reads", what);
-    if (floor > 0) this.#coverage.count("answered stale read of known age");
-    this.#coverage.count("answered stale read");
+    assertProperty(this.#wasSo(versions, record, floor), "linearizable reads", what);
+    if (floor > 0) this.#coverage.count("completed stale read of known age");
+    this.#coverage.count("completed stale read");
   }
 
   /** A linearizable read at a revision. */
@@ -132,16 +136,20 @@ export class History {
     const what = (): string => `${text} at ${revision}: ${JSON.stringify(got)}`;
     switch (got.type) {
       case "found":
-        promise(sameRecord(got.record, this.#model.at(text, revision)), "reads of the past", what);
+        assertProperty(
+          sameRecord(got.record, this.#model.at(text, revision)),
+          "reads of the past",
+          what,
+        );
         break;
       case "absent":
-        promise(this.#model.at(text, revision) === undefined, "reads of the past", what);
+        assertProperty(this.#model.at(text, revision) === undefined, "reads of the past", what);
         break;
       case "failed":
         this.#failedAt(asked, revision, got);
         break;
     }
-    this.#coverage.count(`answered read at a revision${got.type === "failed" ? " rejected" : ""}`);
+    this.#coverage.count(`completed read at a revision${got.type === "failed" ? " rejected" : ""}`);
   }
 
   /** A linearizable scan. */
@@ -149,29 +157,33 @@ export class History {
     const at = request.revision;
     if (result.type === "failed") {
       this.#failedAt(asked, at ?? 0, result);
-      this.#coverage.count("answered scan rejected");
+      this.#coverage.count("completed scan rejected");
       return;
     }
-    const what = (): string => `scan ${keyText(request.start)}.. at ${at}, told ${result.revision}`;
-    if (at === null) promise(result.revision >= asked.floor, "linearizable reads", what);
-    else promise(result.revision >= at, "reads of the past", what);
-    promise(result.revision <= this.#model.revision, "linearizable reads", what);
+    const what = (): string => `scan ${keyText(request.start)}.. at ${at}, got ${result.revision}`;
+    if (at === null) assertProperty(result.revision >= asked.floor, "linearizable reads", what);
+    else assertProperty(result.revision >= at, "reads of the past", what);
+    assertProperty(result.revision <= this.#model.revision, "linearizable reads", what);
     const expected = this.#model.range(request, at ?? result.revision);
-    const isSame = result.rows.every(({ key, record }, place) => {
-      const [expectedKey, expectedRecord] = expected[place] ?? [];
+    const isSame = result.rows.every(({ key, record }, position) => {
+      const [expectedKey, expectedRecord] = expected[position] ?? [];
       const same = sameRecord(record, expectedRecord, !request.keysOnly);
       return expectedKey === keyText(key) && same;
     });
-    promise(result.rows.length > 0 || expected.length === 0, "scans at one revision", what);
-    promise(isSame, "scans at one revision", () => {
+    assertProperty(result.rows.length > 0 || expected.length === 0, "scans at one revision", what);
+    assertProperty(isSame, "scans at one revision", () => {
       const rows = result.rows.map(({ key, record }) => `${keyText(key)}@${record.modRevision}`);
       const wanted = expected.map(([key, record]) => `${key}@${record.modRevision}`);
       return `${what()}: ${rows.join(" ")}, expected ${wanted.join(" ")}`;
     });
-    promise(result.more === result.rows.length < expected.length, "scans at one revision", () => {
-      return `${what()}: ${result.rows.length} rows of ${expected.length}, more ${result.more}`;
-    });
-    this.#coverage.count("answered scan");
+    assertProperty(
+      result.more === result.rows.length < expected.length,
+      "scans at one revision",
+      () => {
+        return `${what()}: ${result.rows.length} rows of ${expected.length}, more ${result.more}`;
+      },
+    );
+    this.#coverage.count("completed scan");
     if (at === null) this.#raise(result.revision);
   }
 
@@ -183,7 +195,9 @@ export class History {
     }
     for (const command of this.#rejected) {
       for (const value of valuesOf(command)) {
-        promise(!committed.has(value), "what was rejected has no effect", () => describe(command));
+        assertProperty(!committed.has(value), "what was rejected has no effect", () =>
+          describe(command),
+        );
       }
     }
   }
@@ -200,9 +214,9 @@ export class History {
     const what = (): string =>
       `${failed.code} at ${revision}, compacted ${this.#model.compactRevision}`;
     if (failed.code === "REVISION_COMPACTED") {
-      promise(revision < this.#model.compactRevision, "reads of the past", what);
+      assertProperty(revision < this.#model.compactRevision, "reads of the past", what);
     } else {
-      promise(revision > asked.floor, "linearizable reads", what);
+      assertProperty(revision > asked.floor, "linearizable reads", what);
     }
   }
 
@@ -214,8 +228,8 @@ export class History {
   ): boolean {
     const first = versions[0];
     if (record === undefined && (first === undefined || first.revision > floor)) return true;
-    for (let place = versions.length - 1; place >= 0; place -= 1) {
-      const version = versions[place];
+    for (let position = versions.length - 1; position >= 0; position -= 1) {
+      const version = versions[position];
       if (version !== undefined && sameRecord(version.record, record)) return true;
       // Older versions ended before the floor.
       if (version !== undefined && version.revision <= floor) return false;
@@ -223,15 +237,15 @@ export class History {
     return false;
   }
 
-  /** The highest revision that any client had been told of before `atUs`. */
+  /** The highest revision that any client had seen before `atUs`. */
   #floorAt(atUs: number): number {
-    return this.#told.findLast((told) => told.atUs < atUs)?.revision ?? 0;
+    return this.#reported.findLast((reported) => reported.atUs < atUs)?.revision ?? 0;
   }
 
   #raise(revision: number): void {
     if (revision <= this.#floor) return;
     this.#floor = revision;
-    this.#told.push({ atUs: this.#nowUs(), revision });
+    this.#reported.push({ atUs: this.#nowUs(), revision });
   }
 }
 

@@ -1,10 +1,10 @@
 /**
- * What one node's disk must hold, by what the node asked its store to write and what the store said
- * is durable. The checker trusts this mirror, never the node's own word.
+ * Tracks what one node's log must contain, from the writes that it issued and those that its
+ * storage acknowledged. The checks rely on this mirror instead of the node's own status.
  */
 import type { Entry, HardState, LogWrite } from "../../../node/src/raft/index.ts";
 import type { Recovered } from "../../../node/src/replica/index.ts";
-import { promise } from "./violation.test-kit.ts";
+import { assertProperty } from "./violation.test-kit.ts";
 
 interface PendingWrite {
   readonly hardState: HardState | null;
@@ -57,7 +57,7 @@ export class LogMirror {
     const pending: PendingWrite = { ...write, previousTerm, upTo: 0 };
     this.#pending.push(pending);
     if (first === undefined) return 0;
-    promise(first.index > this.#base && first.index <= this.lastIndex + 1, "no gap", () => {
+    assertProperty(first.index > this.#base && first.index <= this.lastIndex + 1, "no gap", () => {
       return `${who} appends ${first.index} to a log of (${this.#base}, ${this.lastIndex}]`;
     });
     const replaced = this.lastIndex - first.index + 1;
@@ -87,7 +87,7 @@ export class LogMirror {
     this.#durableIndex = Math.max(this.#durableIndex, index);
   }
 
-  /** A snapshot took the place of the log up to `index`. */
+  /** A snapshot replaced the log up to `index`. */
   installed(index: number, term: number): void {
     if (this.termAt(index) === term) {
       this.compacted(index);
@@ -102,10 +102,10 @@ export class LogMirror {
 
   /**
    * A new life found `recovered`; it must hold all that was durable.
-   * @returns what was written by chance, though nobody was told that it was
+   * @returns what was written by chance, but never acknowledged
    */
   restarted({ restore }: Recovered, who: string): readonly Entry[] {
-    promise(restore.lastIndex >= restore.appliedIndex, "state not ahead of the log", () => {
+    assertProperty(restore.lastIndex >= restore.appliedIndex, "state not ahead of the log", () => {
       return `${who} applied ${restore.appliedIndex} of a log that ends at ${restore.lastIndex}`;
     });
     const terms: number[] = [];
@@ -119,7 +119,7 @@ export class LogMirror {
         : (terms[index - restore.compactedIndex - 1] ?? null);
     for (let index: number = restore.compactedIndex; index <= this.#durableIndex; index += 1) {
       const known = index < this.#base ? null : this.termAt(index);
-      promise(known === null || known === termIn(index), "what is durable stays", () => {
+      assertProperty(known === null || known === termIn(index), "what is durable stays", () => {
         return `${who} lost ${index} of term ${known}; its disk has term ${termIn(index)}`;
       });
     }
@@ -141,7 +141,7 @@ export class LogMirror {
     if (this.#durableHardState === null) return;
     const same = (state: HardState | null): boolean =>
       state?.currentTerm === found.currentTerm && state.votedFor === found.votedFor;
-    promise(known.some(same), "term and vote survive", () => {
+    assertProperty(known.some(same), "term and vote survive", () => {
       return `${who} had ${JSON.stringify(known)} and found ${JSON.stringify(found)}`;
     });
   }

@@ -1,14 +1,13 @@
 /**
- * Watches one member over all its lives: what it writes, sends, commits and applies, against the
- * rules of Figures 2 and 3 of the Raft paper. Nothing here asks the core what it believes of
- * others.
+ * Checks what one member writes, sends, commits and applies against Figures 2 and 3 of the Raft
+ * paper, across its restarts.
  */
 import type { Entry, LogWrite, Message, NodeId, RaftStatus } from "../../../node/src/raft/index.ts";
 import type { Applied, Recovered, StateSummary } from "../../../node/src/replica/index.ts";
 import type { CommittedLog } from "./committed-log.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import { LogMirror } from "./log-mirror.test-kit.ts";
-import { promise } from "./violation.test-kit.ts";
+import { assertProperty } from "./violation.test-kit.ts";
 
 /** What all members share. */
 export interface ClusterFacts {
@@ -16,16 +15,16 @@ export interface ClusterFacts {
   readonly coverage: Coverage;
   readonly leaders: Map<number, NodeId>;
   /** By id, also of members that are gone for ever. */
-  readonly watches: Map<NodeId, NodeWatch>;
+  readonly watches: Map<NodeId, MemberChecker>;
 }
 
-export class NodeWatch {
+export class MemberChecker {
   readonly id: NodeId;
   readonly #facts: ClusterFacts;
   readonly #mirror = new LogMirror();
   /** Who got this member's vote, by term. */
   readonly #votes = new Map<number, NodeId>();
-  #life = 0;
+  #nodeProcess = 0;
   #origin = 0;
   #status: RaftStatus | null = null;
   #appliedIndex = 0;
@@ -47,7 +46,7 @@ export class NodeWatch {
   }
 
   restarted(recovered: Recovered, origin: number): void {
-    this.#life += 1;
+    this.#nodeProcess += 1;
     this.#origin = origin;
     // The entry that a bootstrap wrote was never seen on its way to the disk.
     for (const entry of recovered.restore.configurationEntries)
@@ -146,7 +145,7 @@ export class NodeWatch {
   }
 
   #summarised(summary: StateSummary): void {
-    promise(summary.appliedIndex >= this.#appliedIndex, "apply in order", () => {
+    assertProperty(summary.appliedIndex >= this.#appliedIndex, "apply in order", () => {
       return `${this.#who()} applied ${summary.appliedIndex} after ${this.#appliedIndex}`;
     });
     this.#appliedIndex = summary.appliedIndex;
@@ -154,10 +153,10 @@ export class NodeWatch {
   }
 
   #checkForward(before: RaftStatus, status: RaftStatus): void {
-    promise(status.term >= before.term, "terms only grow", () => {
+    assertProperty(status.term >= before.term, "terms only grow", () => {
       return `${this.#who()} went from term ${before.term} to ${status.term}`;
     });
-    promise(status.commitIndex >= before.commitIndex, "commit index only grows", () => {
+    assertProperty(status.commitIndex >= before.commitIndex, "commit index only grows", () => {
       return `${this.#who()} went from ${before.commitIndex} to ${status.commitIndex}`;
     });
   }
@@ -169,7 +168,7 @@ export class NodeWatch {
     if (isNew && status.role === "leader") this.#commitsFirst(status);
     for (let index = from + 1; index <= status.commitIndex; index += 1) {
       const term = this.#mirror.termAt(index);
-      promise(term !== null, "commit only what is held", () => {
+      assertProperty(term !== null, "commit only what is held", () => {
         return `${this.#who()} commits ${index}, its log ends at ${this.#mirror.lastIndex}`;
       });
       log.committed(index, term, this.#who());
@@ -179,7 +178,7 @@ export class NodeWatch {
   /** §5.4.2 and Figure 2: a majority of the voters holds it, and it is of the leader's term. */
   #commitsFirst(status: RaftStatus): void {
     const { commitIndex, term, configuration } = status;
-    promise(
+    assertProperty(
       this.#mirror.termAt(commitIndex) === term,
       "commit by counting only one's own term",
       () => {
@@ -191,17 +190,21 @@ export class NodeWatch {
     const holders = voters.filter(({ id }) => {
       return this.#facts.watches.get(id)?.holdsDurably(commitIndex, term) === true;
     });
-    promise(holders.length * 2 > voters.length, "commit what a majority holds durably", () => {
-      const share = `${holders.length} of ${voters.length}`;
-      return `${this.#who()} commits ${commitIndex}, durable on ${share}`;
-    });
+    assertProperty(
+      holders.length * 2 > voters.length,
+      "commit what a majority holds durably",
+      () => {
+        const share = `${holders.length} of ${voters.length}`;
+        return `${this.#who()} commits ${commitIndex}, durable on ${share}`;
+      },
+    );
   }
 
   #elected(status: RaftStatus): void {
     const { term } = status;
     this.#facts.coverage.count("elections won");
     const other = this.#facts.leaders.get(term);
-    promise(other === undefined || other === this.id, "election safety", () => {
+    assertProperty(other === undefined || other === this.id, "election safety", () => {
       return `nodes ${other} and ${this.id} both lead term ${term}`;
     });
     this.#facts.leaders.set(term, this.id);
@@ -210,21 +213,21 @@ export class NodeWatch {
     while (index > 0 && (log.termAt(index) ?? 0) >= term) index -= 1;
     const held =
       index <= this.#mirror.baseIndex || this.#mirror.termAt(index) === log.termAt(index);
-    promise(held, "leader completeness", () => {
+    assertProperty(held, "leader completeness", () => {
       return `${this.#who()} leads term ${term} without ${index} of term ${log.termAt(index)}`;
     });
   }
 
   #voted(term: number, candidate: NodeId): void {
     const known = this.#votes.get(term);
-    promise(known === undefined || known === candidate, "one vote per term", () => {
+    assertProperty(known === undefined || known === candidate, "one vote per term", () => {
       return `${this.#who()} voted for ${known} and for ${candidate} in term ${term}`;
     });
     this.#votes.set(term, candidate);
     const durable = this.#mirror.durableHardState;
     const isOver = durable !== null && durable.currentTerm > term;
     const isDurable = durable?.currentTerm === term && durable.votedFor === candidate;
-    promise(isOver || isDurable, "vote only after the write", () => {
+    assertProperty(isOver || isDurable, "vote only after the write", () => {
       const found = JSON.stringify(durable);
       return `${this.#who()} votes for ${candidate} in ${term}, durable is ${found}`;
     });
@@ -232,22 +235,22 @@ export class NodeWatch {
 
   #acknowledges(term: number, matchIndex: number): void {
     // It waited for its write while a later leader replaced the entry: true when it was accepted,
-    // and harmless, because whoever accepted it does not vote for a log without it (§5.4.1).
+    // and harmless, because a node that accepted it does not vote for a log without it (§5.4.1).
     if (term < this.#mirror.writtenTerm) return;
     const held = this.#mirror.termAt(matchIndex);
     const isHeld =
       matchIndex <= this.#mirror.baseIndex ||
       (held !== null && this.#mirror.holdsDurably(matchIndex, held));
-    promise(isHeld, "acknowledge only what is durable", () => {
+    assertProperty(isHeld, "acknowledge only what is durable", () => {
       return `${this.#who()} acknowledges ${matchIndex}, its log ends at ${this.#mirror.lastIndex}`;
     });
     const durable = this.#mirror.durableHardState?.currentTerm ?? 0;
-    promise(durable >= term, "acknowledge only in a durable term", () => {
+    assertProperty(durable >= term, "acknowledge only in a durable term", () => {
       return `${this.#who()} acknowledges in ${term}, durable is ${durable}`;
     });
   }
 
   #who(): string {
-    return `node ${this.id} in life ${this.#life}`;
+    return `node ${this.id} in life ${this.#nodeProcess}`;
   }
 }

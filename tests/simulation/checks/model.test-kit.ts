@@ -1,7 +1,4 @@
-/**
- * What the committed log means, kept whole in memory: the reference state, and which command made
- * each revision.
- */
+/** The reference state that the committed log produces, and the command behind each revision. */
 import {
   type Command,
   type CommandResult,
@@ -79,7 +76,7 @@ export class Model {
   /**
    * Carries out the command of an entry.
    * @param timestampMs The leader's wall clock, by which idempotency records expire.
-   * @returns what its proposer must be told
+   * @returns the result that its proposer must get
    */
   apply(
     command: Command,

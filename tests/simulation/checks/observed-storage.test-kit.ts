@@ -1,12 +1,12 @@
-/** Log and state as they ship, with the checker looking over its shoulder; it changes nothing. */
+/** Wraps the real storage and reports its calls to the checks. It changes nothing. */
 import type { IncomingSnapshot, SnapshotSink, Storage } from "../../../node/src/replica/index.ts";
 import type { Network } from "../simulator/network.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
-import type { NodeWatch } from "./member-checker.test-kit.ts";
-import { promise } from "./violation.test-kit.ts";
+import type { MemberChecker } from "./member-checker.test-kit.ts";
+import { assertProperty } from "./violation.test-kit.ts";
 
 export interface StorageObservers {
-  readonly watch: NodeWatch;
+  readonly watch: MemberChecker;
   readonly coverage: Coverage;
   readonly network: Pick<Network, "damagedChunks">;
 }
@@ -64,7 +64,9 @@ function observeSink(
     write: (chunk, done) => {
       mayReject ||= network.damagedChunks.has(chunk);
       sink.write(chunk, (ok) => {
-        promise(ok || mayReject, "a whole snapshot is taken", () => JSON.stringify(metadata));
+        assertProperty(ok || mayReject, "a whole snapshot is taken", () =>
+          JSON.stringify(metadata),
+        );
         done(ok);
       });
     },

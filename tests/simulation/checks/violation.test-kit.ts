@@ -1,15 +1,15 @@
-/** What a checker throws: the system broke a promise. Nothing may catch it but the run itself. */
+/** The error for a violated property. Only the simulation's main loop may catch it. */
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** Which promise, in few words. */
-  readonly promise: string;
-  constructor(promise: string, detail: string) {
-    super(`${promise}: ${detail}`);
-    this.promise = promise;
+  /** Which property, in few words. */
+  readonly property: string;
+  constructor(property: string, detail: string) {
+    super(`${property}: ${detail}`);
+    this.property = property;
   }
 }
 
 /** @throws Violation unless `holds` */
-export function promise(holds: boolean, what: string, detail: () => string): asserts holds {
+export function assertProperty(holds: boolean, what: string, detail: () => string): asserts holds {
   if (!holds) throw new Violation(what, detail());
 }

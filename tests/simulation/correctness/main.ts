@@ -52,7 +52,7 @@ async function simulate(): Promise<string> {
     ["elections won", count("elections won")],
     ["members admitted and removed", `${admitted} and ${count("admin remove done")}`],
     ["snapshots installed", count("snapshots installed")],
-    ["answers to clients that were checked", `${tally.coverage.sum("answered ")}`],
+    ["responses to clients that were checked", `${tally.coverage.sum("completed ")}`],
   ];
   return printTable([[`Seeds 1 to ${SEEDS}, ${availableParallelism()} cores`, "Metric"], ...rows]);
 }

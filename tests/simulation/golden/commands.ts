@@ -1,4 +1,4 @@
-/** The commands of the golden scripts; `README.md` beside this file explains them. */
+/** Runs the commands of the golden scripts on an in-memory cluster. README.md explains them. */
 import {
   type Input,
   type MembershipChange,
@@ -287,10 +287,10 @@ export const commands: Readonly<Record<string, Command>> = {
   /** What is under way on the links arrives in the opposite order. */
   reorder: (cluster, [links = "*->*"]) => {
     const at = packetsOn(cluster, linksOf(cluster, links));
-    const packets = at.map((place) => cluster.packets[place]).reverse();
-    at.forEach((place, n) => {
+    const packets = at.map((position) => cluster.packets[position]).reverse();
+    at.forEach((position, n) => {
       const packet = packets[n];
-      if (packet !== undefined) cluster.packets[place] = packet;
+      if (packet !== undefined) cluster.packets[position] = packet;
     });
   },
   cut: (cluster, [links = ""]) => {

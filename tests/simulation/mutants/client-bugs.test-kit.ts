@@ -1,4 +1,4 @@
-/** Historic bugs of what clients are told of their writes. */
+/** Historic bugs in the results that clients get for their writes. */
 import { type Mutant, THREE } from "./mutant.test-kit.ts";
 
 const AT_MOST_ONCE = "a proposal takes effect at most once";
@@ -16,7 +16,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [AT_MOST_ONCE],
+      properties: [AT_MOST_ONCE],
       scenario: { votersWanted: 3, machines: 3 },
       seedsMax: 5,
     },
@@ -33,7 +33,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [AT_MOST_ONCE],
+      properties: [AT_MOST_ONCE],
       scenario: { ...THREE, faults: ["isolate", "crash"] },
       seedsMax: 10,
     },
@@ -50,7 +50,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [AT_MOST_ONCE],
+      properties: [AT_MOST_ONCE],
       scenario: {
         votersWanted: 3,
         machines: 3,
@@ -74,7 +74,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["what was rejected has no effect"],
+      properties: ["what was rejected has no effect"],
       scenario: { ...THREE, faults: ["isolate", "stall"] },
       seedsMax: 10,
     },
@@ -91,7 +91,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["response only what is committed", "same response everywhere"],
+      properties: ["response only what is committed", "same response everywhere"],
       scenario: { ...THREE, faults: [] },
       seedsMax: 5,
     },

@@ -35,7 +35,7 @@ export const electionBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["vote only after the write"],
+      properties: ["vote only after the write"],
       scenario: { ...THREE, faults: ["crash"] },
       seedsMax: 5,
     },

@@ -36,9 +36,9 @@ async function simulate(root: string, expected: BySimulation): Promise<Caught> {
     const { violation, ...run } = await new Simulation(system, seed, expected.scenario).run();
     steps += run.steps;
     if (violation === null) continue;
-    const isExpected = expected.promises.includes(violation.promise);
+    const isExpected = expected.properties.includes(violation.property);
     assert.ok(isExpected, `caught, but as ${violation.message.slice(0, 600)}`);
-    return { by: violation.promise, after: `seed ${seed}, ${steps} steps` };
+    return { by: violation.property, after: `seed ${seed}, ${steps} steps` };
   }
   assert.fail(`not caught in ${expected.seedsMax} seeds, ${steps} steps`);
 }

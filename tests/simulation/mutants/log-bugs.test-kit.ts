@@ -1,5 +1,5 @@
 /** Historic bugs of the log, of commit and of linearizable reads. */
-import { calmWeather } from "../simulator/scenario.test-kit.ts";
+import { calmConditions } from "../simulator/scenario.test-kit.ts";
 import { byGolden, byPaper, FIVE, type Mutant, ROUGH, THREE } from "./mutant.test-kit.ts";
 
 const STALE_READS = ["linearizable reads", "responses follow real time"] as const;
@@ -18,7 +18,7 @@ const APART = {
   transferEveryUs: 0,
   diskUs: 100,
   clockSkew: 0.8,
-  weather: { ...calmWeather, latencyUs: 200 },
+  conditions: { ...calmConditions, latencyUs: 200 },
 } as const;
 
 export const logBugs: readonly Mutant[] = [
@@ -34,7 +34,7 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: STALE_READS,
+      properties: STALE_READS,
       scenario: { ...THREE, faults: ["crash", "isolate"] },
       seedsMax: 40,
     },
@@ -49,7 +49,7 @@ export const logBugs: readonly Mutant[] = [
         replace: "  if (!hasConfirmed(node.id)) return false;\n",
       },
     ],
-    caughtBy: { suite: "simulation", promises: STALE_READS, scenario: APART, seedsMax: 20 },
+    caughtBy: { suite: "simulation", properties: STALE_READS, scenario: APART, seedsMax: 20 },
   },
   {
     bug: "a follower's request confirms its leader, although the two are no majority",
@@ -89,7 +89,7 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: STALE_READS,
+      properties: STALE_READS,
       scenario: { ...THREE, faults: [] },
       seedsMax: 5,
     },
@@ -106,7 +106,7 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["commit by counting only one's own term", "state machine safety"],
+      properties: ["commit by counting only one's own term", "state machine safety"],
       scenario: { ...FIVE, faults: ["crash", "isolate", "split"] },
       seedsMax: 40,
     },
@@ -137,13 +137,13 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["state machine safety", "no crash without a cause", "commit only what is held"],
+      properties: ["state machine safety", "no crash without a cause", "commit only what is held"],
       scenario: { ...THREE, faults: ["crash", "isolate"] },
       seedsMax: 20,
     },
   },
   {
-    bug: "a question of the leader tells a commit, which is not answered",
+    bug: "an empty probe carries a commit index, so it gets no response",
     seenIn: "this repository",
     edits: [
       {
@@ -166,14 +166,14 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [
+      properties: [
         "acknowledge only what is durable",
         "commit what a majority holds durably",
         "leader completeness",
         // The core's own assertion: a leader's commit index is after the end of the log.
         "no crash without a cause",
       ],
-      scenario: { ...THREE, faults: ["storm"], weather: ROUGH },
+      scenario: { ...THREE, faults: ["storm"], conditions: ROUGH },
       seedsMax: 10,
     },
   },
@@ -203,7 +203,7 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["vote only after the write", "acknowledge only what is durable"],
+      properties: ["vote only after the write", "acknowledge only what is durable"],
       scenario: { votersWanted: 3, machines: 3 },
       seedsMax: 5,
     },
@@ -222,7 +222,7 @@ export const logBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["commit what a majority holds durably"],
+      properties: ["commit what a majority holds durably"],
       scenario: {},
       seedsMax: 5,
     },

@@ -71,7 +71,7 @@ export const membershipBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [
+      properties: [
         "no crash without a cause",
         "members by the log",
         "commit what a majority holds durably",
@@ -93,7 +93,7 @@ export const membershipBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "simulation",
       // The members of a new cluster are such a change: it is not born.
-      promises: ["progress", "members by the log", "commit what a majority holds durably"],
+      properties: ["progress", "members by the log", "commit what a majority holds durably"],
       scenario: { ...CHURN, faults: ["crash", "crashAll"], faultEveryUs: 200_000 },
       seedsMax: 30,
     },
@@ -118,7 +118,7 @@ export const membershipBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["commit what a majority holds durably"],
+      properties: ["commit what a majority holds durably"],
       scenario: {
         votersWanted: 3,
         machines: 5,
@@ -199,7 +199,7 @@ export const membershipBugs: readonly Mutant[] = [
     edits: [],
     caughtBy: {
       suite: "simulation",
-      promises: ["what is durable stays", "one vote per term", "term and vote survive"],
+      properties: ["what is durable stays", "one vote per term", "term and vote survive"],
       scenario: {
         votersWanted: 5,
         machines: 5,

@@ -15,8 +15,8 @@ export interface Edit {
 /** The simulation plays seeds until it objects. */
 export interface BySimulation {
   readonly suite: "simulation";
-  /** One of these promises must be broken, within so many seeds. */
-  readonly promises: readonly string[];
+  /** One of these properties must be violated within `seedsMax` seeds. */
+  readonly properties: readonly string[];
   /** What the runs must play, beside what their seed draws. */
   readonly scenario: Partial<Scenario>;
   readonly seedsMax: number;
@@ -41,7 +41,7 @@ export interface Mutant {
 }
 
 export interface Caught {
-  /** A promise of the simulation, or the name of a test. */
+  /** A property of the simulation, or the name of a test. */
   readonly by: string;
   /** Seed and steps, or how many tests ran before it. */
   readonly after: string;

@@ -28,7 +28,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["members by the log"],
+      properties: ["members by the log"],
       scenario: { votersWanted: 3, machines: 5, churnEveryUs: 300_000, faults: [] },
       seedsMax: 20,
     },
@@ -47,7 +47,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["a whole snapshot is taken", "members by the log"],
+      properties: ["a whole snapshot is taken", "members by the log"],
       scenario: { votersWanted: 3, machines: 5, churnEveryUs: 300_000 },
       seedsMax: 30,
     },
@@ -135,7 +135,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["no crash without a cause", "what is durable stays"],
+      properties: ["no crash without a cause", "what is durable stays"],
       scenario: { ...SNAPSHOTS, faults: ["cutOff", "crash", "crashAll"], faultEveryUs: 200_000 },
       seedsMax: 30,
     },
@@ -170,7 +170,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["no crash without a cause", "what is durable stays"],
+      properties: ["no crash without a cause", "what is durable stays"],
       scenario: {
         votersWanted: 3,
         machines: 3,

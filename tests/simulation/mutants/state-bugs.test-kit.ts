@@ -32,7 +32,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["same state", "no crash without a cause", "one revision per command"],
+      properties: ["same state", "no crash without a cause", "one revision per command"],
       scenario: CRASHES,
       seedsMax: 20,
     },
@@ -49,7 +49,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["reads of the past", "scans at one revision", "same state"],
+      properties: ["reads of the past", "scans at one revision", "same state"],
       scenario: { ...THREE, faults: [] },
       seedsMax: 10,
     },
@@ -100,7 +100,7 @@ export const stateBugs: readonly Mutant[] = [
     },
   },
   {
-    bug: "a read of the past looks into the newest history segment only",
+    bug: "a historical read searches in the newest history segment only",
     seenIn: "this repository's design",
     edits: [
       {
@@ -111,7 +111,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["reads of the past", "scans at one revision"],
+      properties: ["reads of the past", "scans at one revision"],
       scenario: { ...THREE, faults: [] },
       seedsMax: 10,
     },
@@ -128,7 +128,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["same state", "same response everywhere", "one revision per command"],
+      properties: ["same state", "same response everywhere", "one revision per command"],
       scenario: { ...THREE, thinkUs: 1_000, clients: 8, faults: [] },
       seedsMax: 10,
     },
@@ -148,7 +148,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: ["same state", "one revision per command", "compaction by the log"],
+      properties: ["same state", "one revision per command", "compaction by the log"],
       scenario: CRASHES,
       seedsMax: 3,
     },

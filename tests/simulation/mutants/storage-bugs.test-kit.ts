@@ -1,4 +1,4 @@
-/** Historic bugs of disks: what a crash, a failed sync or rot may leave behind. */
+/** Historic bugs of disks: what a crash, a failed sync or corruption may leave behind. */
 import type { Mutant } from "./mutant.test-kit.ts";
 
 const LOST = ["what is durable stays", "term and vote survive"] as const;
@@ -22,7 +22,7 @@ export const storageBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [...LOST, "no crash without a cause"],
+      properties: [...LOST, "no crash without a cause"],
       scenario: { votersWanted: 3, machines: 3, faults: ["crash"], faultEveryUs: 200_000 },
       seedsMax: 10,
     },
@@ -51,7 +51,7 @@ export const storageBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [...LOST, "no crash without a cause"],
+      properties: [...LOST, "no crash without a cause"],
       scenario: {
         votersWanted: 3,
         machines: 3,
@@ -73,7 +73,7 @@ export const storageBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: LOST,
+      properties: LOST,
       scenario: { votersWanted: 5, machines: 6, churnEveryUs: 0, faults: ["flipBit", "misdirect"] },
       seedsMax: 30,
     },
@@ -145,7 +145,7 @@ export const storageBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/corruption.test.ts"],
-      test: "with any one row rotten every read is right or rejected",
+      test: "with any one row corrupt, every read is right or rejected",
     },
   },
   {
@@ -160,7 +160,7 @@ export const storageBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      promises: [...LOST, "no crash without a cause"],
+      properties: [...LOST, "no crash without a cause"],
       scenario: {
         votersWanted: 3,
         machines: 3,

@@ -1,7 +1,7 @@
 /**
- * Plays the administrator: reads the members from a node, and moves the cluster towards as many
- * voters as are wanted, one step at a time, through the public admin API. It keeps no plan: killed
- * between two steps it would go on from what it sees. It also makes changes for the sake of change.
+ * A simulated administrator. It reads the members from a node and moves the cluster towards the
+ * desired number of voters, one step at a time, through the admin API. It keeps no state between
+ * steps. It also makes random membership changes.
  */
 
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
@@ -11,7 +11,7 @@ import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { Machine } from "./machine.test-kit.ts";
 
-export interface OperatorSetup {
+export interface AdministratorSetup {
   readonly queue: EventQueue;
   readonly random: Random;
   readonly coverage: Coverage;
@@ -25,17 +25,17 @@ export interface OperatorSetup {
 const LOOK_EVERY_US = 150_000;
 const DEADLINE_MS = 2_000;
 
-export class Operator {
-  readonly #setup: OperatorSetup;
+export class Administrator {
+  readonly #setup: AdministratorSetup;
   #isBusy = false;
   #mayDisturb = true;
   #nextChurnUs = 0;
   #nextTransferUs = 0;
 
-  constructor(setup: OperatorSetup) {
+  constructor(setup: AdministratorSetup) {
     this.#setup = setup;
     this.#plan();
-    this.#look();
+    this.#observe();
   }
 
   get isBusy(): boolean {
@@ -50,9 +50,9 @@ export class Operator {
   /** The members as far as any node that is up knows them to be committed. */
   observe(): RaftStatus | null {
     let best: RaftStatus | null = null;
-    for (const { life } of this.#setup.machines) {
-      if (life === null || !life.isServing) continue;
-      const status = life.watch.status;
+    for (const { nodeProcess } of this.#setup.machines) {
+      if (nodeProcess === null || !nodeProcess.isServing) continue;
+      const status = nodeProcess.watch.status;
       if (status === null || status.configurationIndex > status.commitIndex) continue;
       if (status.configuration.members.length === 0) continue;
       if (best === null || status.configurationIndex > best.configurationIndex) best = status;
@@ -60,11 +60,11 @@ export class Operator {
     return best;
   }
 
-  #look(): void {
+  #observe(): void {
     this.#setup.queue.schedule(LOOK_EVERY_US, () => {
       const seen = this.observe();
       if (seen !== null) this.#act(seen);
-      this.#look();
+      this.#observe();
     });
   }
 
@@ -78,7 +78,7 @@ export class Operator {
       return;
     }
     if (members.length < this.#setup.votersWanted) this.#admitOne(members);
-    // Nobody takes a member away from a cluster that may be about to lose one.
+    // Don't remove a member from a cluster that may be about to lose one.
     if (!this.#setup.machines.every(({ isWell }) => isWell)) return;
     if (members.length > this.#setup.votersWanted) this.#removeOne(members);
     else if (this.#mayDisturb) this.#disturb(members);
@@ -146,20 +146,22 @@ export class Operator {
 
   #request(request: AdminRequest): void {
     const { machines, random, coverage, failed } = this.#setup;
-    const lives = machines.flatMap(({ life }) => (life?.isServing === true ? [life] : []));
-    if (lives.length === 0) return;
-    const life = random.pick(lives);
+    const nodeProcesses = machines.flatMap(({ nodeProcess }) =>
+      nodeProcess?.isServing === true ? [nodeProcess] : [],
+    );
+    if (nodeProcesses.length === 0) return;
+    const nodeProcess = random.pick(nodeProcesses);
     const what = request.type === "changeMembership" ? request.change.type : "transfer";
     this.#isBusy = true;
     const end = (outcome: string): void => {
       coverage.count(`admin ${what} ${outcome}`);
       this.#isBusy = false;
     };
-    life.onEnd(() => {
+    nodeProcess.onEnd(() => {
       this.#isBusy = false;
     });
-    life.run(() => {
-      const { replica } = life;
+    nodeProcess.run(() => {
+      const { replica } = nodeProcess;
       if (replica === null) return;
       const response = replica.admin(request, DEADLINE_MS).then(
         () => end("done"),

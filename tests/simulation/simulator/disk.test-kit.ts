@@ -11,7 +11,7 @@ import type { StorageOptions } from "../../../node/src/storage/options.ts";
 import type { SimulatedDisk, SimulatedStorage } from "../../../node/testing/storage/simulated.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
-import { type Life, ProcessEnded } from "./process.test-kit.ts";
+import { type NodeProcess, ProcessEnded } from "./process.test-kit.ts";
 
 export interface DiskSetup {
   readonly system: System;
@@ -25,7 +25,7 @@ export interface DiskSetup {
 
 /** A process that opens the disk. */
 export interface DiskUser {
-  readonly life: Life;
+  readonly nodeProcess: NodeProcess;
   readonly origin: number;
   /** Its release. */
   readonly system: System;
@@ -61,7 +61,7 @@ export class Disk {
   }
 
   /** Opens log and state in a new life. What it throws is for the process to die of. */
-  open({ life, origin, system }: DiskUser): SimulatedStorage {
+  open({ nodeProcess, origin, system }: DiskUser): SimulatedStorage {
     const { noticed, queue, random } = this.#setup;
     return system.storage.openSimulatedStorage({
       disk: this.#disk,
@@ -70,14 +70,14 @@ export class Disk {
       readerOptions: () => ({ rowsPerSlice: random.pick([1, 4, 256]) }),
       time: {
         nowUs: () => queue.nowUs,
-        monotonicMs: () => life.runtime.monotonicMs(),
-        later: (delayUs, task) => void life.later(delayUs, task),
+        monotonicMs: () => nodeProcess.runtime.monotonicMs(),
+        later: (delayUs, task) => void nodeProcess.later(delayUs, task),
         hopUs: HOP_US,
         workUs: () => this.#busyUs(),
         syncUs: () => this.#busyUs(),
       },
       onPowerLoss: (error) => {
-        // There is nobody left to respond.
+        // The process is gone, so there is no response.
         throw error;
       },
       onFatal: (error) => {
@@ -125,17 +125,17 @@ export class Disk {
   }
 
   /** Damages a block of the state. @returns false when there is none yet */
-  rotState(): boolean {
-    const row = this.#disk.rotState();
+  corruptState(): boolean {
+    const row = this.#disk.corruptState();
     if (row === null) return false;
-    this.#setup.noticed(`rot in ${row}`);
+    this.#setup.noticed(`corrupt row in ${row}`);
     this.#hasRot = true;
     return true;
   }
 
   /** Flips one bit somewhere in the log. */
   flipBit(): void {
-    this.#setup.noticed(`bit rot in ${this.#disk.rotLog()}`);
+    this.#setup.noticed(`flipped bit in ${this.#disk.corruptLog()}`);
   }
 
   /** Free space, no stall, power. */

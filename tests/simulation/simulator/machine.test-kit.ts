@@ -1,6 +1,6 @@
 /**
- * A machine: a name, a disk that outlives processes, a clock, and at most one process. It starts,
- * crashes, pauses and wipes; whatever ends a process without a cause that was injected is a bug.
+ * A simulated machine: a name, a disk, a clock and at most one process. It can start, crash, pause
+ * and be wiped. A process that exits without an injected fault is a bug.
  */
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { Revision } from "../../../node/src/kv/index.ts";
@@ -14,15 +14,15 @@ import {
 import type { ReplicaOptions, StateReader, StateSummary } from "../../../node/src/replica/index.ts";
 import { noKeys } from "../../../node/testing/replica/replica.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
-import type { NodeWatch } from "../checks/member-checker.test-kit.ts";
+import type { MemberChecker } from "../checks/member-checker.test-kit.ts";
 import { keyText, type Model, sameRecord } from "../checks/model.test-kit.ts";
 import { observeStorage } from "../checks/observed-storage.test-kit.ts";
-import { promise, Violation } from "../checks/violation.test-kit.ts";
+import { assertProperty, Violation } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
 import { Disk } from "./disk.test-kit.ts";
 import type { Network } from "./network.test-kit.ts";
-import { Life } from "./process.test-kit.ts";
+import { NodeProcess } from "./process.test-kit.ts";
 import type { Trace } from "./trace.test-kit.ts";
 
 /** After each start: what the disk holds is what the log means up to its applied index. */
@@ -41,10 +41,10 @@ export function checkState({ reader, summary, who }: Found, model: Model, random
   const { revision, compactRevision } = summary;
   const keys = model.keysEver().map(toKey);
   const records = keys.length === 0 ? [] : reader.getMany(keys);
-  keys.forEach((key, place) => {
+  keys.forEach((key, position) => {
     const expected = model.at(keyText(key), revision);
-    promise(sameRecord(records[place], expected), "the state after a start", () => {
-      const found = records[place]?.modRevision ?? "absent";
+    assertProperty(sameRecord(records[position], expected), "the state after a start", () => {
+      const found = records[position]?.modRevision ?? "absent";
       const wanted = expected?.modRevision ?? "absent";
       return `${who} at ${revision}: ${keyText(key)} is ${found}, not ${wanted}`;
     });
@@ -54,7 +54,7 @@ export function checkState({ reader, summary, who }: Found, model: Model, random
     const got = reader.getAt(key, past);
     const record = got.type === "found" ? got.record : undefined;
     const isSame = got.type !== "failed" && sameRecord(record, model.at(keyText(key), past));
-    promise(isSame, "the state after a start", () => {
+    assertProperty(isSame, "the state after a start", () => {
       return `${who} at ${past} of ${revision}: ${keyText(key)} is ${JSON.stringify(got)}`;
     });
   }
@@ -78,8 +78,8 @@ export interface MachineSetup {
   readonly clockSkew: number;
   readonly wipedKeepTheirId: boolean;
   readonly model: Model;
-  readonly watchOf: (id: NodeId) => NodeWatch;
-  /** The run is over: a promise is broken. */
+  readonly watchOf: (id: NodeId) => MemberChecker;
+  /** The run is over: a property is violated. */
   readonly violated: (violation: Violation) => void;
 }
 
@@ -93,7 +93,7 @@ export class Machine {
   #system: System;
   #disk: Disk;
   #incarnation: Incarnation;
-  #life: Life | null = null;
+  #nodeProcess: NodeProcess | null = null;
   #state: MachineState = "blank";
   #nodeId: NodeId | null = null;
   #wallOffsetMs = 0;
@@ -117,8 +117,8 @@ export class Machine {
   get nodeId(): NodeId | null {
     return this.#nodeId;
   }
-  get life(): Life | null {
-    return this.#life;
+  get nodeProcess(): NodeProcess | null {
+    return this.#nodeProcess;
   }
   get disk(): Disk {
     return this.#disk;
@@ -127,7 +127,7 @@ export class Machine {
   get isWell(): boolean {
     return !this.#isDamaged && this.#state !== "rejected";
   }
-  /** A row of its state can no longer be read, and nobody may know it yet. */
+  /** A row of its state can no longer be read, and it may not know that yet. */
   get hasRot(): boolean {
     return this.#disk.hasRot;
   }
@@ -164,7 +164,7 @@ export class Machine {
     const { queue, trace, random } = this.#setup;
     this.#state = "up";
     this.#isDoomed = false;
-    const life: Life = new Life({
+    const nodeProcess: NodeProcess = new NodeProcess({
       host: this.name,
       nodeId: this.#nodeId,
       queue,
@@ -175,9 +175,9 @@ export class Machine {
       wallMs: () => 1_800_000_000_000 + Math.floor(queue.nowUs / 1000) + this.#wallOffsetMs,
       failed: (error) => this.#failed(error),
     });
-    this.#life = life;
+    this.#nodeProcess = nodeProcess;
     this.#record("starts", [this.#nodeId]);
-    life.run(() => this.#open(life));
+    nodeProcess.run(() => this.#open(nodeProcess));
   }
 
   /** The power goes: what was not synced is lost. */
@@ -198,11 +198,11 @@ export class Machine {
 
   pause(): void {
     this.#record("pauses", []);
-    this.#life?.pause();
+    this.#nodeProcess?.pause();
   }
 
   resume(): void {
-    this.#life?.resume();
+    this.#nodeProcess?.resume();
   }
 
   jumpClock(byMs: number): void {
@@ -249,23 +249,23 @@ export class Machine {
     });
   }
 
-  #open(life: Life): void {
+  #open(nodeProcess: NodeProcess): void {
     const { random, network, options, coverage, model } = this.#setup;
     const system = this.#system;
     const origin = random.integer(0, ORIGIN_MAX);
-    const { storage, recovered } = this.#disk.open({ life, origin, system });
-    life.watch.restarted(recovered, origin);
+    const { storage, recovered } = this.#disk.open({ nodeProcess, origin, system });
+    nodeProcess.watch.restarted(recovered, origin);
     const who = `node ${recovered.identity.nodeId}`;
     const found = { reader: storage.reader, summary: recovered.summary, who };
-    if (!this.hasRot) checkState(found, model, random.fork(`state ${life.startedUs}`));
+    if (!this.hasRot) checkState(found, model, random.fork(`state ${nodeProcess.startedUs}`));
     coverage.count("states checked after a start");
-    const transport = network.plugIn(life);
-    life.replica = new system.replica.Replica({
+    const transport = network.plugIn(nodeProcess);
+    nodeProcess.replica = new system.replica.Replica({
       options: { ...options, origin },
       recovered,
-      storage: observeStorage(storage, { watch: life.watch, coverage, network }),
+      storage: observeStorage(storage, { watch: nodeProcess.watch, coverage, network }),
       transport,
-      runtime: life.runtime,
+      runtime: nodeProcess.runtime,
       observer: {
         onConfiguration: () => coverage.count("configurations seen"),
         onRemoved: () => coverage.count("removals learnt"),
@@ -278,7 +278,7 @@ export class Machine {
       takesExpiry: () => true,
       takesValues: () => true,
     });
-    life.replica.start();
+    nodeProcess.replica.start();
   }
 
   /** No fault that is played changes a hash. */
@@ -293,7 +293,7 @@ export class Machine {
       this.#setup.violated(error);
       return;
     }
-    const wasOpening = this.#life?.replica === null;
+    const wasOpening = this.#nodeProcess?.replica === null;
     this.#record("ends", [error]);
     if (this.#isDoomed || this.#isDamaged) {
       this.#setup.coverage.count(wasOpening ? "rejections to start" : "ends by a bad disk");
@@ -306,8 +306,8 @@ export class Machine {
   }
 
   #stop(state: MachineState): void {
-    this.#life?.end();
-    this.#life = null;
+    this.#nodeProcess?.end();
+    this.#nodeProcess = null;
     this.#disk.crash();
     this.#state = state;
   }

@@ -1,14 +1,13 @@
 /**
- * Does harm: one fault at a time is begun, many may be under way. Whatever it breaks it also mends,
- * but for disks that it damages: those are limited to one member at a time, because a cluster may
- * lose a minority for ever and nothing more.
+ * Injects faults, like Jepsen's nemesis. It starts one at a time, but several may be active. It
+ * heals every fault except disk damage, which it limits to one member at a time.
  */
 
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { CommittedLog } from "../checks/committed-log.test-kit.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
-import type { Operator } from "./administrator.test-kit.ts";
+import type { Administrator } from "./administrator.test-kit.ts";
 import type { Machine } from "./machine.test-kit.ts";
 import type { Network } from "./network.test-kit.ts";
 import type { FaultName, Scenario } from "./scenario.test-kit.ts";
@@ -21,7 +20,7 @@ export interface NemesisSetup {
   readonly trace: Trace;
   readonly machines: readonly Machine[];
   readonly network: Network;
-  readonly operator: Operator;
+  readonly administrator: Administrator;
   readonly log: CommittedLog;
   readonly scenario: Scenario;
 }
@@ -75,7 +74,7 @@ export class Nemesis {
     });
   }
 
-  /** Whoever runs the processes starts again what has ended. */
+  /** Restarts ended processes, as a supervisor would. */
   #revive(): void {
     const { queue, random, machines } = this.#setup;
     queue.schedule(REVIVE_EVERY_US, () => {
@@ -153,7 +152,7 @@ export class Nemesis {
       case "flipBit":
       case "misdirect":
       case "loseVolume":
-      case "rotState":
+      case "corruptState":
         return this.#mayLoseOne(machine) && this.#damage(fault, machine);
       default:
         return false;
@@ -162,16 +161,18 @@ export class Nemesis {
 
   #pause(machine: Machine): boolean {
     const { queue, random } = this.#setup;
-    const { life } = machine;
-    if (life === null || life.isPaused) return false;
+    const { nodeProcess } = machine;
+    if (nodeProcess === null || nodeProcess.isPaused) return false;
     machine.pause();
-    queue.schedule(random.exponential(800_000), () => life.resume());
+    queue.schedule(random.exponential(800_000), () => nodeProcess.resume());
     return true;
   }
 
   #leaderOr(machine: Machine): Machine {
     const { machines, random } = this.#setup;
-    const leads = machines.filter(({ life }) => life?.watch.status?.role === "leader");
+    const leads = machines.filter(
+      ({ nodeProcess }) => nodeProcess?.watch.status?.role === "leader",
+    );
     return leads.length > 0 && random.chance(0.6) ? random.pick(leads) : machine;
   }
 
@@ -219,22 +220,22 @@ export class Nemesis {
 
   #storm(): boolean {
     const { network, queue, random, scenario } = this.#setup;
-    const { loss, latencyUs } = scenario.weather;
-    network.weather.loss = Math.max(loss, random.between(0.2, 0.6));
-    network.weather.latencyUs = latencyUs * random.integer(2, 40);
+    const { loss, latencyUs } = scenario.conditions;
+    network.conditions.loss = Math.max(loss, random.between(0.2, 0.6));
+    network.conditions.latencyUs = latencyUs * random.integer(2, 40);
     queue.schedule(random.exponential(1_500_000), () => {
-      if (this.#isOn) Object.assign(network.weather, { loss, latencyUs });
+      if (this.#isOn) Object.assign(network.conditions, { loss, latencyUs });
     });
     return true;
   }
 
   /** True when one voter may be lost for ever: all others are well, and stay so. */
   #mayLoseOne(machine: Machine): boolean {
-    const { machines, operator, log, scenario } = this.#setup;
+    const { machines, administrator, log, scenario } = this.#setup;
     const { members } = log.configuration;
-    if (machine.nodeId === null || operator.isBusy) return false;
+    if (machine.nodeId === null || administrator.isBusy) return false;
     const voters = members.filter(({ role }) => role === "voter");
-    // One change that nobody knows of may still lie in some log.
+    // An unknown change may still be in some log.
     const votersMin = scenario.churnEveryUs > 0 ? 4 : 3;
     const bearers = machines.filter(({ nodeId }) => members.some(({ id }) => id === nodeId));
     const areAllWell = bearers.length === members.length && machines.every((m) => m.isWell);
@@ -249,8 +250,8 @@ export class Nemesis {
     machine.damaged();
     if (fault === "flipBit") machine.disk.flipBit();
     if (fault === "misdirect") machine.disk.misdirectNextWrite();
-    // Whoever reads the row finds it, or a heal does: no crash is needed.
-    if (fault === "rotState") return machine.disk.rotState();
+    // A read of the row finds it, or a heal does: no crash is needed.
+    if (fault === "corruptState") return machine.disk.corruptState();
     const { queue, random } = this.#setup;
     // A crash soon, so that the damage is looked at.
     queue.schedule(random.exponential(1_000_000), () => machine.crash());

@@ -1,7 +1,6 @@
 /**
- * The wires between hosts. Raft's messages are lost, doubled, delayed and reordered at will; the
- * other frames keep the transport's contract (at most once, in order). Partitions are per
- * direction.
+ * The simulated network. Raft messages may be lost, duplicated, delayed and reordered. Other frames
+ * follow the transport's contract: at most once, and in order. Partitions can be one-way.
  */
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { Member, Message, NodeId, Term } from "../../../node/src/raft/index.ts";
@@ -22,7 +21,7 @@ import type { PeerCodec } from "../system.test-kit.ts";
  * One snapshot on its way: chunks one at a time, each after a delay; the stream breaks with the
  * network, with either process, or by chance, and both ends learn of it as the transport promises.
  */
-export interface SnapshotShipment {
+export interface SnapshotTransfer {
   readonly to: { readonly host: string; readonly nodeId: NodeId };
   readonly term: Term;
   readonly source: SnapshotSource;
@@ -35,23 +34,23 @@ const STALL_US = 5_000_000;
 
 export class SnapshotStream {
   readonly #network: Network;
-  readonly #from: Plug;
-  readonly #shipment: SnapshotShipment;
-  #to: Plug | null = null;
+  readonly #from: Endpoint;
+  readonly #transfer: SnapshotTransfer;
+  #to: Endpoint | null = null;
   #onChunk: ((chunk: Uint8Array | null, next: () => void) => void) | null = null;
   #onFailed: () => void = () => {};
   #ended = false;
   #movedAtUs = 0;
 
-  constructor(network: Network, from: Plug, shipment: SnapshotShipment) {
+  constructor(network: Network, from: Endpoint, transfer: SnapshotTransfer) {
     this.#network = network;
     this.#from = from;
-    this.#shipment = shipment;
+    this.#transfer = transfer;
     network.queue.schedule(network.delayUs(), () => this.#connect());
   }
 
   #connect(): void {
-    const { to, term, source } = this.#shipment;
+    const { to, term, source } = this.#transfer;
     const receiver = this.#network.find(to.host, to.nodeId);
     if (receiver === null || !this.#isConnected()) {
       this.#network.queue.schedule(CONNECT_FAILS_AFTER_US, () => this.#end(false));
@@ -80,7 +79,7 @@ export class SnapshotStream {
     this.#after(() => {
       this.#from.station.run(() => {
         if (this.#ended) return;
-        this.#shipment.source.next(
+        this.#transfer.source.next(
           (chunk) => this.#carry(chunk),
           () => this.#break(),
         );
@@ -89,14 +88,14 @@ export class SnapshotStream {
   }
 
   #carry(chunk: Uint8Array | null): void {
-    const { random, weather, coverage } = this.#network;
-    if (random.chance(weather.streamBreak)) {
+    const { random, conditions, coverage } = this.#network;
+    if (random.chance(conditions.streamBreak)) {
       coverage.count("snapshot streams broken");
       this.#break();
       return;
     }
     let arriving = chunk;
-    if (chunk !== null && chunk.length > 0 && random.chance(weather.chunkDamage)) {
+    if (chunk !== null && chunk.length > 0 && random.chance(conditions.chunkDamage)) {
       coverage.count("snapshot chunks damaged");
       arriving = chunk.slice();
       this.#network.damagedChunks.add(arriving);
@@ -126,18 +125,18 @@ export class SnapshotStream {
 
   #isConnected(): boolean {
     const from = this.#from.station.host;
-    const { host } = this.#shipment.to;
+    const { host } = this.#transfer.to;
     return !this.#network.isBlocked(from, host) && !this.#network.isBlocked(host, from);
   }
 
   #watchForStall(): void {
     this.#movedAtUs = this.#network.queue.nowUs;
-    const look = (): void => {
+    const observe = (): void => {
       if (this.#ended) return;
       if (this.#network.queue.nowUs - this.#movedAtUs >= STALL_US) this.#break();
-      else this.#network.queue.schedule(STALL_US, look);
+      else this.#network.queue.schedule(STALL_US, observe);
     };
-    this.#network.queue.schedule(STALL_US, look);
+    this.#network.queue.schedule(STALL_US, observe);
   }
 
   #break(): void {
@@ -150,11 +149,11 @@ export class SnapshotStream {
   #end(delivered: boolean): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#from.station.run(() => this.#shipment.done(delivered));
+    this.#from.station.run(() => this.#transfer.done(delivered));
   }
 }
 
-export interface NetworkWeather {
+export interface NetworkConditions {
   loss: number;
   duplication: number;
   /** Chance that a message takes a detour of up to `detourUs`. */
@@ -179,7 +178,7 @@ export interface Station {
   onEnd(task: () => void): void;
 }
 
-export interface Plug {
+export interface Endpoint {
   readonly station: Station;
   handlers: TransportHandlers | null;
   /** Hosts of members heard from: a response goes back on the connection of the question. */
@@ -196,7 +195,7 @@ const UNREACHABLE_EVERY_US = 200_000;
 const LINGER_US = 2_000_000;
 
 export class Network {
-  readonly weather: NetworkWeather;
+  readonly conditions: NetworkConditions;
   readonly queue: EventQueue;
   readonly random: Random;
   readonly coverage: Coverage;
@@ -204,7 +203,7 @@ export class Network {
   readonly damagedChunks: WeakSet<Uint8Array> = new WeakSet();
   readonly #codec: PeerCodec;
   /** By host. */
-  readonly #plugs = new Map<string, Plug>();
+  readonly #plugs = new Map<string, Endpoint>();
   /** `from>to`, hosts. */
   readonly #blocked = new Set<string>();
   /** Time of the last frame in order of each pair of stations. */
@@ -213,13 +212,13 @@ export class Network {
 
   constructor(
     parts: Pick<Network, "queue" | "random" | "coverage"> & { readonly codec: PeerCodec },
-    weather: NetworkWeather,
+    conditions: NetworkConditions,
   ) {
     this.queue = parts.queue;
     this.random = parts.random;
     this.coverage = parts.coverage;
     this.#codec = parts.codec;
-    this.weather = weather;
+    this.conditions = conditions;
   }
 
   /** A message after its way through the codec of the real transport. */
@@ -237,9 +236,9 @@ export class Network {
 
   /** The transport of a new life. */
   plugIn(station: Station): Transport {
-    const plug: Plug = { station, handlers: null, contacts: new Map() };
-    this.#plugs.set(station.host, plug);
-    return new SimulatedTransport(this, plug);
+    const endpoint: Endpoint = { station, handlers: null, contacts: new Map() };
+    this.#plugs.set(station.host, endpoint);
+    return new SimulatedTransport(this, endpoint);
   }
 
   block(from: string, to: string): void {
@@ -258,48 +257,49 @@ export class Network {
     return this.#blocked.size > 0 && this.#blocked.has(`${from}>${to}`);
   }
 
-  /** The life that answers to `nodeId` at `host` now. */
-  find(host: string, nodeId: NodeId): Plug | null {
-    const plug = this.#plugs.get(host);
-    if (plug === undefined || !plug.station.isAlive || plug.handlers === null) return null;
-    return plug.station.nodeId === nodeId ? plug : null;
+  /** The process that is `nodeId` at `host` now. */
+  find(host: string, nodeId: NodeId): Endpoint | null {
+    const endpoint = this.#plugs.get(host);
+    if (endpoint === undefined || !endpoint.station.isAlive || endpoint.handlers === null)
+      return null;
+    return endpoint.station.nodeId === nodeId ? endpoint : null;
   }
 
-  reaches(from: Plug, to: { host: string; nodeId: NodeId }): boolean {
+  reaches(from: Endpoint, to: { host: string; nodeId: NodeId }): boolean {
     return this.find(to.host, to.nodeId) !== null && !this.isBlocked(from.station.host, to.host);
   }
 
   delayUs(): number {
-    const { latencyUs, reorder, detourUs } = this.weather;
+    const { latencyUs, reorder, detourUs } = this.conditions;
     const detour = this.random.chance(reorder) ? this.random.next() * detourUs : 0;
     return latencyUs * 0.5 + this.random.exponential(latencyUs * 0.5) + detour;
   }
 
-  send(from: Plug, to: { host: string; nodeId: NodeId }, message: PeerMessage): void {
+  send(from: Endpoint, to: { host: string; nodeId: NodeId }, message: PeerMessage): void {
     if (!this.reaches(from, to)) {
       this.coverage.count("messages to the unreachable");
-      this.#tellUnreachable(from, to);
+      this.#reportUnreachable(from, to);
       return;
     }
     if (message.type === "raft") this.#sendLoosely(from, to, message.message);
     else this.#sendInOrder(from, to, message);
   }
 
-  #sendLoosely(from: Plug, to: { host: string; nodeId: NodeId }, message: Message): void {
+  #sendLoosely(from: Endpoint, to: { host: string; nodeId: NodeId }, message: Message): void {
     const direction = { from: from.station.nodeId, to: to.nodeId };
     const frame = this.carry({ type: "raft", message }, direction);
-    if (this.random.chance(this.weather.loss)) {
+    if (this.random.chance(this.conditions.loss)) {
       this.coverage.count("messages lost");
     } else {
       this.queue.schedule(this.delayUs(), () => this.#deliver(from, to, frame));
     }
-    if (!this.random.chance(this.weather.duplication)) return;
+    if (!this.random.chance(this.conditions.duplication)) return;
     this.coverage.count("messages doubled");
-    const late = this.delayUs() + this.random.next() * this.weather.detourUs;
+    const late = this.delayUs() + this.random.next() * this.conditions.detourUs;
     this.queue.schedule(late, () => this.#deliver(from, to, frame));
   }
 
-  #sendInOrder(from: Plug, to: { host: string; nodeId: NodeId }, message: PeerMessage): void {
+  #sendInOrder(from: Endpoint, to: { host: string; nodeId: NodeId }, message: PeerMessage): void {
     const sender = from.station;
     const receiver = this.find(to.host, to.nodeId);
     const pair = `${sender.host}>${to.host}`;
@@ -307,7 +307,7 @@ export class Network {
     const at = Math.max(earliest, this.queue.nowUs + this.delayUs());
     this.#lastInOrder.set(pair, at);
     // A queue that overflows, or a connection that breaks: at most once, never again.
-    if (this.random.chance(this.weather.loss * 0.2)) {
+    if (this.random.chance(this.conditions.loss * 0.2)) {
       this.coverage.count("frames lost");
       return;
     }
@@ -318,17 +318,17 @@ export class Network {
     });
   }
 
-  #deliver(from: Plug, to: { host: string; nodeId: NodeId }, message: PeerMessage): void {
-    const plug = this.find(to.host, to.nodeId);
-    if (plug === null || this.isBlocked(from.station.host, to.host)) return;
-    plug.station.run(() => {
-      plug.contacts.set(from.station.nodeId, from.station.host);
-      plug.station.received(from.station.nodeId, message);
-      plug.handlers?.onMessage(from.station.nodeId, message);
+  #deliver(from: Endpoint, to: { host: string; nodeId: NodeId }, message: PeerMessage): void {
+    const endpoint = this.find(to.host, to.nodeId);
+    if (endpoint === null || this.isBlocked(from.station.host, to.host)) return;
+    endpoint.station.run(() => {
+      endpoint.contacts.set(from.station.nodeId, from.station.host);
+      endpoint.station.received(from.station.nodeId, message);
+      endpoint.handlers?.onMessage(from.station.nodeId, message);
     });
   }
 
-  #tellUnreachable(from: Plug, to: { host: string; nodeId: NodeId }): void {
+  #reportUnreachable(from: Endpoint, to: { host: string; nodeId: NodeId }): void {
     const pair = `${from.station.host}>${to.host}`;
     const last = this.#lastUnreachable.get(pair) ?? Number.NEGATIVE_INFINITY;
     if (this.queue.nowUs - last < UNREACHABLE_EVERY_US) return;
@@ -341,17 +341,17 @@ export class Network {
 
 class SimulatedTransport implements Transport {
   readonly #network: Network;
-  readonly #plug: Plug;
+  readonly #endpoint: Endpoint;
   readonly #hosts = new Map<NodeId, string>();
   readonly #leaving = new Map<NodeId, { readonly host: string; readonly untilUs: number }>();
 
-  constructor(network: Network, plug: Plug) {
+  constructor(network: Network, endpoint: Endpoint) {
     this.#network = network;
-    this.#plug = plug;
+    this.#endpoint = endpoint;
   }
 
   start(handlers: TransportHandlers): void {
-    this.#plug.handlers = handlers;
+    this.#endpoint.handlers = handlers;
   }
 
   setPeers(members: readonly Member[]): void {
@@ -365,20 +365,25 @@ class SimulatedTransport implements Transport {
   }
 
   send(to: NodeId, message: PeerMessage): void {
-    this.#plug.station.sending(message);
+    this.#endpoint.station.sending(message);
     const host = this.#hostOf(to);
     if (host === null) this.#network.coverage.count("messages to the unknown");
-    else this.#network.send(this.#plug, { host, nodeId: to }, message);
+    else this.#network.send(this.#endpoint, { host, nodeId: to }, message);
   }
 
   reaches(peer: NodeId): boolean {
     const host = this.#hostOf(peer);
-    return host !== null && this.#network.reaches(this.#plug, { host, nodeId: peer });
+    return host !== null && this.#network.reaches(this.#endpoint, { host, nodeId: peer });
   }
 
   sendSnapshot(...[to, term, source, done]: Parameters<Transport["sendSnapshot"]>): void {
     const host = this.#hostOf(to) ?? "";
-    new SnapshotStream(this.#network, this.#plug, { to: { host, nodeId: to }, term, source, done });
+    new SnapshotStream(this.#network, this.#endpoint, {
+      to: { host, nodeId: to },
+      term,
+      source,
+      done,
+    });
   }
 
   #hostOf(id: NodeId): string | null {
@@ -386,7 +391,7 @@ class SimulatedTransport implements Transport {
     if (host !== undefined) return host;
     const leaving = this.#leaving.get(id);
     if (leaving !== undefined && leaving.untilUs > this.#network.queue.nowUs) return leaving.host;
-    return this.#plug.contacts.get(id) ?? null;
+    return this.#endpoint.contacts.get(id) ?? null;
   }
 }
 

@@ -1,12 +1,12 @@
 /**
- * One life of a node's process: from its start to its crash. It owns the driver's clock and timers,
- * stands still while paused, and after its end nothing of it runs again.
+ * One run of a node's process, from its start to its crash. It owns the replica's clock and timers,
+ * which stop while it is paused. Nothing of it runs after it has ended.
  */
 
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { LogIndex, NodeId } from "../../../node/src/raft/index.ts";
 import type { PeerMessage, Replica, Runtime } from "../../../node/src/replica/index.ts";
-import type { NodeWatch } from "../checks/member-checker.test-kit.ts";
+import type { MemberChecker } from "../checks/member-checker.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { Station } from "./network.test-kit.ts";
 import type { Trace } from "./trace.test-kit.ts";
@@ -16,13 +16,13 @@ export class ProcessEnded extends Error {
   override readonly name = "ProcessEnded";
 }
 
-export interface LifeSetup {
+export interface NodeProcessSetup {
   readonly host: string;
   readonly nodeId: NodeId;
   readonly queue: EventQueue;
   readonly random: Random;
   readonly trace: Trace;
-  readonly watch: NodeWatch;
+  readonly watch: MemberChecker;
   /** Speed of this machine's clock, 1 is true time. */
   readonly clockRate: number;
   readonly wallMs: () => number;
@@ -33,20 +33,20 @@ export interface LifeSetup {
 /** From the callback of a task's `setImmediate` to its run, µs. */
 const TURN_US = 20;
 
-export class Life implements Station {
+export class NodeProcess implements Station {
   readonly host: string;
   readonly nodeId: NodeId;
-  readonly watch: NodeWatch;
+  readonly watch: MemberChecker;
   readonly runtime: Runtime;
   replica: Replica | null = null;
-  readonly #setup: LifeSetup;
+  readonly #setup: NodeProcessSetup;
   readonly #startedUs: number;
   #isAlive = true;
   #isPaused = false;
   #backlog: (() => void)[] = [];
   #endings: (() => void)[] = [];
 
-  constructor(setup: LifeSetup) {
+  constructor(setup: NodeProcessSetup) {
     this.#setup = setup;
     this.host = setup.host;
     this.nodeId = setup.nodeId;
@@ -77,7 +77,7 @@ export class Life implements Station {
     }
     try {
       task();
-      if (this.#isAlive && this.replica !== null) this.#look(this.replica);
+      if (this.#isAlive && this.replica !== null) this.#observe(this.replica);
     } catch (error) {
       this.#setup.failed(error);
     }
@@ -133,12 +133,12 @@ export class Life implements Station {
     else this.#record("receives", [from, message]);
   }
 
-  /** The commit index that a client could be told of. */
+  /** The commit index that a client could see. */
   get commitIndex(): LogIndex | null {
     return this.replica?.status().raft.commitIndex ?? null;
   }
 
-  #look(replica: Replica): void {
+  #observe(replica: Replica): void {
     this.watch.stepped(replica.status().raft);
   }
 

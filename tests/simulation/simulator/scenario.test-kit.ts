@@ -1,11 +1,12 @@
 /**
- * What one seed plays: sizes, limits, weather and which faults, drawn at random ("swarm testing",
- * Groce et al. 2012): a run without one fault reaches what a run with all of them hides.
+ * The parameters of one seed: sizes, limits, network conditions and a random subset of the faults.
+ * A run without some fault reaches states that the fault would hide ("Swarm Testing", Groce et al.,
+ * 2012).
  */
 import type { RaftOptions } from "../../../node/src/raft/index.ts";
 import type { ReplicaOptions } from "../../../node/src/replica/index.ts";
 import type { Random } from "../random.test-kit.ts";
-import type { NetworkWeather } from "./network.test-kit.ts";
+import type { NetworkConditions } from "./network.test-kit.ts";
 
 export type FaultName =
   | "crash"
@@ -25,7 +26,7 @@ export type FaultName =
   | "misdirect"
   | "loseVolume"
   | "slowDisk"
-  | "rotState";
+  | "corruptState";
 
 const FAULTS: readonly FaultName[] = [
   "crash",
@@ -47,7 +48,7 @@ const FAULTS: readonly FaultName[] = [
 ];
 
 /** Drawn apart, so that what older seeds play stays as it was. */
-const LATER_FAULTS: readonly FaultName[] = ["slowDisk", "rotState"];
+const LATER_FAULTS: readonly FaultName[] = ["slowDisk", "corruptState"];
 
 const DAY_US = 86_400_000_000;
 
@@ -65,7 +66,7 @@ export interface Scenario {
   /** Mean time between two membership changes; 0: members stay. */
   readonly churnEveryUs: number;
   readonly transferEveryUs: number;
-  readonly weather: NetworkWeather;
+  readonly conditions: NetworkConditions;
   /** Mean time of one disk write, µs. */
   readonly diskUs: number;
   /** Clocks run by so much too fast or too slow at most. */
@@ -125,7 +126,7 @@ function drawOptions(random: Random): Omit<ReplicaOptions, "origin"> {
   };
 }
 
-function drawWeather(random: Random): NetworkWeather {
+function drawWeather(random: Random): NetworkConditions {
   return {
     loss: random.chance(0.3) ? 0 : random.between(0, 0.3),
     duplication: random.chance(0.3) ? 0 : random.between(0, 0.2),
@@ -155,7 +156,7 @@ export function drawScenario(random: Random): Scenario {
     faultEveryUs: random.pick([200_000, 600_000, 2_000_000]),
     churnEveryUs: hasChurn ? random.pick([700_000, 3_000_000]) : 0,
     transferEveryUs: random.pick([0, 1_000_000, 4_000_000]),
-    weather: drawWeather(random),
+    conditions: drawWeather(random),
     diskUs: random.pick([100, 1_000, 5_000]),
     clockSkew: 0.1,
     wipedKeepTheirId: false,
@@ -168,7 +169,7 @@ export function drawScenario(random: Random): Scenario {
 }
 
 /** Weather in which progress is required. */
-export const calmWeather: NetworkWeather = {
+export const calmConditions: NetworkConditions = {
   loss: 0,
   duplication: 0,
   reorder: 0,

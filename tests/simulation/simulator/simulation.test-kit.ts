@@ -1,7 +1,7 @@
 /**
- * One run of one seed: a cluster is born, harmed and checked (safety), then healed and required to
- * make progress (liveness). Everything that happens comes from the seed; nothing waits for the real
- * world, so the same seed gives the same trace.
+ * Runs one seed, as in FoundationDB's and TigerBeetle's simulators. It starts a cluster, injects
+ * faults while it checks safety, then heals them and checks liveness. All randomness comes from the
+ * seed and all time is simulated, so the same seed gives the same trace.
  */
 
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
@@ -10,16 +10,16 @@ import { CommittedLog } from "../checks/committed-log.test-kit.ts";
 import { checkCalm, checkConvergence, describeLeaders } from "../checks/convergence.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
 import { History } from "../checks/history.test-kit.ts";
-import { type ClusterFacts, NodeWatch } from "../checks/member-checker.test-kit.ts";
+import { type ClusterFacts, MemberChecker } from "../checks/member-checker.test-kit.ts";
 import { Violation } from "../checks/violation.test-kit.ts";
 import { Random } from "../random.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
-import { Operator } from "./administrator.test-kit.ts";
+import { Administrator } from "./administrator.test-kit.ts";
 import { Machine } from "./machine.test-kit.ts";
 import { Nemesis } from "./nemesis.test-kit.ts";
 import { Network } from "./network.test-kit.ts";
-import type { Life } from "./process.test-kit.ts";
-import { calmWeather, drawScenario, type Scenario } from "./scenario.test-kit.ts";
+import type { NodeProcess } from "./process.test-kit.ts";
+import { calmConditions, drawScenario, type Scenario } from "./scenario.test-kit.ts";
 import { Trace } from "./trace.test-kit.ts";
 import { Workload } from "./workload.test-kit.ts";
 
@@ -60,7 +60,7 @@ export class Simulation {
   readonly #history: History;
   readonly #network: Network;
   readonly #machines: readonly Machine[];
-  readonly #operator: Operator;
+  readonly #administrator: Administrator;
   readonly #workload: Workload;
   readonly #releases: readonly System[];
   #violation: Violation | null = null;
@@ -77,20 +77,20 @@ export class Simulation {
     this.#random = new Random(seed);
     this.#scenario = { ...drawScenario(this.#random.fork("scenario")), ...change };
     const log = new CommittedLog(releases.at(-1) ?? system, this.#coverage);
-    const watches = new Map<NodeId, NodeWatch>();
+    const watches = new Map<NodeId, MemberChecker>();
     this.#facts = { log, coverage: this.#coverage, leaders: new Map(), watches };
     this.#history = new History(log, this.#coverage, () => this.#queue.nowUs);
     const parts = { queue: this.#queue, coverage: this.#coverage, codec: system.codec };
     const random = this.#random.fork("network");
-    this.#network = new Network({ ...parts, random }, { ...calmWeather });
+    this.#network = new Network({ ...parts, random }, { ...calmConditions });
     this.#machines = Array.from({ length: this.#scenario.machines }, (_, at) =>
       this.#createMachine(system, `n${at + 1}`),
     );
-    this.#operator = this.#createOperator();
+    this.#administrator = this.#createOperator();
     this.#workload = this.#createWorkload();
   }
 
-  /** Plays the seed to its end, or to the first broken promise. */
+  /** Plays the seed to its end, or to the first violation. */
   async run(): Promise<Outcome> {
     try {
       await this.#play();
@@ -115,9 +115,10 @@ export class Simulation {
     const { votersWanted, rounds } = this.#scenario;
     this.#machines[0]?.bootstrap();
     const isBorn = await this.#runUntil(BIRTH_US, () => {
-      return this.#operator.observe()?.configuration.members.length === votersWanted;
+      return this.#administrator.observe()?.configuration.members.length === votersWanted;
     });
-    if (!isBorn) throw new Violation("progress", "the cluster was not born in calm weather");
+    if (!isBorn)
+      throw new Violation("progress", "the cluster didn't start although there were no faults");
     for (let round = 1; round <= rounds; round += 1) {
       await this.#playRound(round);
       await this.#rest();
@@ -127,26 +128,26 @@ export class Simulation {
 
   /** First any fault (safety), then what a healed cluster must come to (liveness). */
   async #playRound(round: number): Promise<void> {
-    const { safetyUs, weather } = this.#scenario;
+    const { safetyUs, conditions } = this.#scenario;
     this.#note("safety phase");
-    Object.assign(this.#network.weather, weather);
+    Object.assign(this.#network.conditions, conditions);
     const nemesis = new Nemesis({
       ...this.#shared(round === 1 ? "nemesis" : `nemesis ${round}`),
       trace: this.#trace,
       machines: this.#machines,
       network: this.#network,
-      operator: this.#operator,
+      administrator: this.#administrator,
       log: this.#facts.log,
       scenario: this.#scenario,
     });
     if (round > 1) this.#workload.resume();
     else this.#planUpgrades(safetyUs);
-    this.#operator.mayDisturb(true);
+    this.#administrator.mayDisturb(true);
     await this.#runUntil(safetyUs, () => false);
     this.#note("liveness phase");
     nemesis.stop();
-    this.#operator.mayDisturb(false);
-    Object.assign(this.#network.weather, calmWeather);
+    this.#administrator.mayDisturb(false);
+    Object.assign(this.#network.conditions, calmConditions);
     nemesis.heal(this.#chooseAbsent());
     await this.#requireProgress();
     nemesis.retire();
@@ -162,7 +163,7 @@ export class Simulation {
     });
   }
 
-  /** Days without a client: whoever was down comes back after them. */
+  /** Days without a client: the nodes that were down come back after them. */
   async #rest(): Promise<void> {
     await this.#runUntil(LAST_REQUESTS_US, () => false);
     const before = describeLeaders(this.#machines);
@@ -197,10 +198,10 @@ export class Simulation {
   /** A removal that is in some log already counts there before it is committed. */
   #fewestVoters(committed: number): number {
     // A leader may still accept a request that is on its way, and then needs who is away by now.
-    if (this.#operator.isBusy) return committed - 1;
-    const counts = this.#machines.map(({ nodeId, life }) => {
+    if (this.#administrator.isBusy) return committed - 1;
+    const counts = this.#machines.map(({ nodeId, nodeProcess }) => {
       if (nodeId === null) return committed;
-      const members = life?.watch.status?.configuration.members;
+      const members = nodeProcess?.watch.status?.configuration.members;
       // What a node that is down has in its log is not known.
       return members?.filter(({ role }) => role === "voter").length ?? committed - 1;
     });
@@ -210,9 +211,13 @@ export class Simulation {
   async #requireProgress(): Promise<void> {
     await this.#runUntil(2_000_000, () => false);
     this.#workload.stop();
-    const facts = { machines: this.#machines, operator: this.#operator, log: this.#facts.log };
-    const probe = (life: Life, done: (acknowledged: boolean) => void): void =>
-      this.#workload.probe(life, done);
+    const facts = {
+      machines: this.#machines,
+      administrator: this.#administrator,
+      log: this.#facts.log,
+    };
+    const probe = (nodeProcess: NodeProcess, done: (acknowledged: boolean) => void): void =>
+      this.#workload.probe(nodeProcess, done);
     const convergence = checkConvergence({ ...facts, queue: this.#queue, probe });
     const isDone = await this.#runUntil(PROGRESS_US, () => convergence.isReached());
     if (!isDone) throw new Violation("progress", convergence.describe());
@@ -272,9 +277,9 @@ export class Simulation {
     });
   }
 
-  #createOperator(): Operator {
+  #createOperator(): Administrator {
     const { votersWanted, churnEveryUs, transferEveryUs } = this.#scenario;
-    return new Operator({
+    return new Administrator({
       ...this.#shared("operator"),
       machines: this.#machines,
       votersWanted,
@@ -289,7 +294,10 @@ export class Simulation {
       ...this.#shared("workload"),
       history: this.#history,
       scenario: this.#scenario,
-      serving: () => this.#machines.flatMap(({ life }) => (life?.isServing === true ? [life] : [])),
+      serving: () =>
+        this.#machines.flatMap(({ nodeProcess }) =>
+          nodeProcess?.isServing === true ? [nodeProcess] : [],
+        ),
       revision: () => this.#facts.log.model.revision,
       hasRot: ({ host }) => this.#machines.some(({ name, hasRot }) => name === host && hasRot),
       failed: (error) => this.#failed(error),
@@ -300,10 +308,10 @@ export class Simulation {
     return { queue: this.#queue, coverage: this.#coverage, random: this.#random.fork(label) };
   }
 
-  #watchOf(id: NodeId): NodeWatch {
+  #watchOf(id: NodeId): MemberChecker {
     const known = this.#facts.watches.get(id);
     if (known !== undefined) return known;
-    const watch = new NodeWatch(id, this.#facts);
+    const watch = new MemberChecker(id, this.#facts);
     this.#facts.watches.set(id, watch);
     return watch;
   }

@@ -1,6 +1,6 @@
 /**
- * Clients: each asks one thing at a time of a random node, through the service that the HTTP layer
- * uses, and writes down what it was told. A response that did not come is of unknown outcome.
+ * Simulated clients. Each sends one request at a time to a random node and records the response. A
+ * write without a response has an unknown outcome.
  */
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import {
@@ -17,7 +17,7 @@ import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { Asked, History } from "../checks/history.test-kit.ts";
 import { keyText } from "../checks/model.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
-import type { Life } from "./process.test-kit.ts";
+import type { NodeProcess } from "./process.test-kit.ts";
 import type { Scenario } from "./scenario.test-kit.ts";
 
 /** How often a client sends a write whose outcome it doesn't know. */
@@ -26,7 +26,7 @@ const DEADLINE_MS = 1_500;
 
 /** Runs `begin` in a process, and calls `done` once, also when the process dies meanwhile. */
 type Watch = (
-  life: Life,
+  nodeProcess: NodeProcess,
   done: (isSettled: boolean) => void,
   begin: (end: (isSettled: boolean) => void) => void,
 ) => void;
@@ -39,6 +39,7 @@ interface RepeatedWrite {
 
 const encoder = new TextEncoder();
 
+/** Resends writes with an unknown outcome to any node. They must take effect at most once. */
 export class RepeatedWrites {
   readonly #setup: WorkloadSetup;
   readonly #watch: Watch;
@@ -53,18 +54,18 @@ export class RepeatedWrites {
     // No two commands have the same mark.
     this.#marks += 1;
     const id = encoder.encode(`m${this.#marks}`.padEnd(16));
-    const once = {
+    const idempotent = {
       type: "idempotent",
       mark: { id, fingerprint: new Uint8Array(16) },
       command,
     } as const;
-    this.#try({ command: once, asked: this.#setup.history.ask(), done }, TRIES_MAX);
+    this.#try({ command: idempotent, asked: this.#setup.history.ask(), done }, TRIES_MAX);
   }
 
   #try(write: RepeatedWrite, triesLeft: number): void {
     const { random, serving } = this.#setup;
-    const lives = serving();
-    if (triesLeft === 0 || lives.length === 0) {
+    const nodeProcesses = serving();
+    if (triesLeft === 0 || nodeProcesses.length === 0) {
       write.done();
       return;
     }
@@ -72,14 +73,14 @@ export class RepeatedWrites {
       if (isSettled) write.done();
       else this.#try(write, triesLeft - 1);
     };
-    const life = random.pick(lives);
-    this.#watch(life, again, (end) => {
-      this.#propose(life, write).then(end, this.#setup.failed);
+    const nodeProcess = random.pick(nodeProcesses);
+    this.#watch(nodeProcess, again, (end) => {
+      this.#propose(nodeProcess, write).then(end, this.#setup.failed);
     });
   }
 
   /** @returns whether the outcome is known */
-  async #propose({ replica }: Life, { command, asked }: RepeatedWrite): Promise<boolean> {
+  async #propose({ replica }: NodeProcess, { command, asked }: RepeatedWrite): Promise<boolean> {
     if (replica === null) return false;
     try {
       const result = await replica.propose(command, DEADLINE_MS);
@@ -87,7 +88,7 @@ export class RepeatedWrites {
       const first = isRepeated ? replica.reader.idempotencyRecord(result.record)?.result : result;
       if (first === undefined) throw new Error("a repeated command has no record");
       this.#setup.history.wrote(asked, command, first);
-      if (isRepeated) this.#setup.coverage.count("answered repeated command");
+      if (isRepeated) this.#setup.coverage.count("completed repeated command");
       return true;
     } catch (error) {
       if (error instanceof Error && "code" in error) return false;
@@ -103,9 +104,9 @@ export interface WorkloadSetup {
   readonly history: History;
   readonly scenario: Pick<Scenario, "keys" | "thinkUs" | "clients">;
   /** Nodes that response now. */
-  readonly serving: () => readonly Life[];
-  /** A row of its state is rotten: a read of that may fail, never lie. */
-  readonly hasRot: (life: Life) => boolean;
+  readonly serving: () => readonly NodeProcess[];
+  /** A row of its state is corrupt: a read of it may fail, but must not return wrong data. */
+  readonly hasRot: (nodeProcess: NodeProcess) => boolean;
   /** The revision that the history knows at most, for reads of the past. */
   readonly revision: () => number;
   /** A checker objects, or something threw that must not. */
@@ -138,8 +139,8 @@ function codeOf(error: unknown): string {
 }
 
 /** A read can continue after its simulated process has died. A real one would be gone with it. */
-function hasOutlived(life: Life, error: unknown): boolean {
-  return !life.isAlive && codeOf(error) === "CLOSED";
+function hasOutlived(nodeProcess: NodeProcess, error: unknown): boolean {
+  return !nodeProcess.isAlive && codeOf(error) === "CLOSED";
 }
 
 export class Workload {
@@ -170,8 +171,8 @@ export class Workload {
     this.#isOn = false;
   }
 
-  /** One unconditional write to `life`; tells whether it was acknowledged. */
-  probe(life: Life, done: (acknowledged: boolean) => void): void {
+  /** One unconditional write to `nodeProcess`; reports whether it was acknowledged. */
+  probe(nodeProcess: NodeProcess, done: (acknowledged: boolean) => void): void {
     const key = encoder.encode("probe");
     const command = {
       type: "put",
@@ -179,7 +180,7 @@ export class Workload {
       value: this.#value(),
       condition: { type: "none" },
     } as const;
-    this.#propose(life, command, done);
+    this.#propose(nodeProcess, command, done);
   }
 
   #think(): void {
@@ -194,23 +195,27 @@ export class Workload {
       this.#think();
       return;
     }
-    const life = this.#setup.random.pick(serving);
+    const nodeProcess = this.#setup.random.pick(serving);
     const next = (): void => this.#think();
     if (!this.#setup.random.chance(0.6)) {
-      this.#read(life, next);
+      this.#read(nodeProcess, next);
       return;
     }
     const command = this.#command();
     if (isRetryableCommand(command) && this.#setup.random.chance(0.25)) {
       this.#repeated.send(command, next);
-    } else this.#propose(life, command, next);
+    } else this.#propose(nodeProcess, command, next);
   }
 
-  #propose(life: Life, command: Command, done: (acknowledged: boolean) => void): void {
+  #propose(
+    nodeProcess: NodeProcess,
+    command: Command,
+    done: (acknowledged: boolean) => void,
+  ): void {
     const { history, coverage, failed } = this.#setup;
     const asked = history.ask();
-    this.#watch(life, done, (end) => {
-      const { replica } = life;
+    this.#watch(nodeProcess, done, (end) => {
+      const { replica } = nodeProcess;
       if (replica === null) return;
       const response = replica.propose(command, DEADLINE_MS).then(
         (result) => {
@@ -229,56 +234,56 @@ export class Workload {
     });
   }
 
-  #read(life: Life, done: () => void): void {
+  #read(nodeProcess: NodeProcess, done: () => void): void {
     const { history, coverage, random, failed } = this.#setup;
     const asked = history.ask();
-    const { replica } = life;
+    const { replica } = nodeProcess;
     if (replica === null) return;
     if (random.chance(0.1)) {
       const key = this.#key();
-      life.run(() => {
+      nodeProcess.run(() => {
         const { isRecovering, state, raft } = replica.status();
         if (isRecovering) return coverage.count("stale read rejected after a restart");
         history.served(raft.id, state.appliedIndex);
         const ageMs = replica.stalenessMs();
-        const ageUs = ageMs === null ? null : life.trueUs(ageMs);
+        const ageUs = ageMs === null ? null : nodeProcess.trueUs(ageMs);
         history.readStale(key, replica.reader.getMany([key])[0], ageUs);
       });
       done();
       return;
     }
-    this.#watch(life, done, (end) => {
+    this.#watch(nodeProcess, done, (end) => {
       const response = replica.readBarrier(DEADLINE_MS).then(
-        () => (life.isAlive ? this.#respondToRead(life, asked) : undefined),
+        () => (nodeProcess.isAlive ? this.#respondToRead(nodeProcess, asked) : undefined),
         (error: unknown) => {
           coverage.count(`read ended ${codeOf(error)}`);
           if (codeOf(error) === "") throw error;
         },
       );
       const isRot = (error: unknown): boolean =>
-        codeOf(error) === "CORRUPT" && this.#setup.hasRot(life);
+        codeOf(error) === "CORRUPT" && this.#setup.hasRot(nodeProcess);
       response
         .then(() => end(true))
         .catch((error: unknown) => {
-          if (hasOutlived(life, error)) return end(false);
+          if (hasOutlived(nodeProcess, error)) return end(false);
           if (!isRot(error)) failed(error);
-          coverage.count("reads rejected for rot");
+          coverage.count("reads rejected for corruption");
           end(false);
         });
     });
   }
 
   /** After the barrier: what the local state says. */
-  async #respondToRead(life: Life, asked: Asked): Promise<void> {
+  async #respondToRead(nodeProcess: NodeProcess, asked: Asked): Promise<void> {
     const { history, random } = this.#setup;
-    const { replica } = life;
+    const { replica } = nodeProcess;
     if (replica === null) return;
     const kind = random.next();
     if (kind < 0.5) {
       const keys = [this.#key(), this.#key()];
       const records = replica.reader.getMany(keys);
-      keys.forEach((key, place) => {
-        history.read(asked, key, records[place]);
+      keys.forEach((key, position) => {
+        history.read(asked, key, records[position]);
       });
     } else if (kind < 0.7) {
       const key = this.#key();
@@ -292,7 +297,7 @@ export class Workload {
 
   /** Runs `begin` in the process; `done` is called once, also when the process dies meanwhile. */
   #watch(
-    life: Life,
+    nodeProcess: NodeProcess,
     done: (acknowledged: boolean) => void,
     begin: (end: (acknowledged: boolean) => void) => void,
   ): void {
@@ -304,8 +309,8 @@ export class Workload {
       this.#inFlight -= 1;
       done(acknowledged);
     };
-    life.onEnd(() => end(false));
-    life.run(() => begin(end));
+    nodeProcess.onEnd(() => end(false));
+    nodeProcess.run(() => begin(end));
   }
 
   #command(): Command {

@@ -43,7 +43,7 @@ test("new commands are written once every node can read them, and nothing is los
 test("a release that does not wait stops the nodes that are too old, not as damaged", async () => {
   const releases = [await load(hastyCommands)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
-  assert.equal(violation?.promise, "no crash without a cause");
+  assert.equal(violation?.property, "no crash without a cause");
   const why = `needs feature version ${NEXT_VERSION}, this version supports ${NEXT_VERSION - 1}: `;
   assert.ok(violation.message.includes(`${why}upgrade`), violation.message);
   assert.doesNotMatch(violation.message, /CORRUPT|remove the member/);
@@ -52,5 +52,5 @@ test("a release that does not wait stops the nodes that are too old, not as dama
 test("a record format that changes node by node is noticed as another state", async () => {
   const releases = [await load(hastyRecords)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
-  assert.equal(violation?.promise, "same state");
+  assert.equal(violation?.property, "same state");
 });

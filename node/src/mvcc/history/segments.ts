@@ -270,7 +270,7 @@ export function* historySegmentsAfter(
  * compact revision. Null when there is none. Ranges of later compactions do not overlap this one:
  * RocksDB keeps, for each part of overlapping ones, a list of all that cover it.
  *
- * It looks at all segments that are left, not only at those after the last compaction. That one had
+ * It checks all segments that are left, not only at those after the last compaction. That one had
  * to leave an older segment if the next segment was still empty, because nothing showed where the
  * older ended. Once newer tombstones are gone, a version in such a segment would be read again.
  * @param boundary a segment that began by this revision ended there

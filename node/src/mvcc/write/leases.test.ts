@@ -131,7 +131,7 @@ test("a lease takes no more keys than can be deleted at once", () => {
   const { revision } = state.summary;
   const rejection = { type: "failed", code: "LEASE_FULL", revision, current: 0 };
   assert.deepEqual(resultOf(state, withLease("x".repeat(4000), LEASE)), rejection);
-  // A key that has the lease already takes no more room.
+  // A key that has the lease already needs no more capacity.
   assert.equal(
     state.apply([next(state, withLease(name(0), LEASE))], ORIGIN).proposalResults.length,
     1,

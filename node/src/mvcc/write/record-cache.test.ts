@@ -43,7 +43,7 @@ test("a record is known from its first set to its deletion", () => {
   assert.equal(cache.get(key), undefined);
 });
 
-test("keys of one hash are told apart", () => {
+test("keys with the same hash are distinguished", () => {
   const cache = new RecordCache(RING_BYTES);
   const names = ["a", "b", "c"];
   const keys = names.map((name) => ({ ...keyOf(name), hash: 7 }));

@@ -87,7 +87,7 @@ test("what was only read is not kept", () => {
   assert.equal(overlay.find(keyOf("a")), undefined);
 });
 
-test("keys with one hash are told apart, in the batch and after it", () => {
+test("colliding keys are distinguished, in the batch and after it", () => {
   const [one, other] = collidingKeys();
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   overlay.change(one, recordOf(1));

@@ -123,7 +123,7 @@ test("a snapshot replaces the log, and writes under way prove nothing beyond it"
   assert.equal(log.lastTerm, 7);
 });
 
-test("two followers at the same place share one slice", () => {
+test("two followers at the same position share one slice", () => {
   const log = logOf(1, 1, 1);
   assert.equal(log.slice(at(2), 100), log.slice(at(2), 100));
   log.append(entry(4, 1));

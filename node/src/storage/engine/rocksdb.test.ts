@@ -54,7 +54,7 @@ async function fill(directory: string): Promise<void> {
   await engine.close();
 }
 
-test("a second opener of the same directory is rejected and told why", async (context) => {
+test("a second opener of the same directory is rejected with the reason", async (context) => {
   const directory = await tempDirectory(context);
   const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   try {

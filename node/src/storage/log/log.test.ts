@@ -98,7 +98,7 @@ describe("segmented log: reading and rolling", () => {
 });
 
 describe("segmented log: trimming and resetting", () => {
-  it("is too large with too many frames, because memory holds the place of each", () => {
+  it("is too large with too many frames, because memory holds the position of each", () => {
     const { log } = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 40; index += 1) put(log, [entry(index, 1, 300)], 1);
     assert.equal(log.indexBeyond(1_000_000), 0);
@@ -251,7 +251,7 @@ describe("damage", () => {
     const currentTerm = toTerm(3);
     test.log.append({ currentTerm, votedFor: null }, []);
     put(test.log, entries(1, 2, 3));
-    // The vote takes the place of the first frame: without a look at where a frame belongs the last
+    // The vote replaces the first frame: without a check of where a frame belongs the last
     // frame of the file would say that there is none.
     const between = frameBytes(0) + frameBytes(packEntries(entries(1, 2, 3)).bytes.length);
     test.files.misdirectNextWrite(-between);

@@ -5,7 +5,7 @@ import { bytes, EVERYTHING, readerOf } from "../../../testing/mvcc/state.ts";
 import { StorageError, type StorageErrorCode } from "../../mvcc/errors.ts";
 import { CurrentReader } from "./current-reader.ts";
 
-/** What the node is told when reads fail with an error of this code. */
+/** The errors that are reported when reads fail with an error of this code. */
 async function reportedAfter(code: StorageErrorCode): Promise<readonly StorageErrorCode[]> {
   const reported: StorageErrorCode[] = [];
   const reader = new CurrentReader((error) => reported.push(error.code));
