@@ -12,6 +12,7 @@ const SIMULATED = [
   ...["codec", "raft", "kv", "mvcc", "replica", "storage", "transport"].map(
     (layer) => `node/src/${layer}`,
   ),
+  "node/testing/mvcc",
   "node/testing/storage",
 ];
 /** What the tests of a copy load. */

@@ -131,7 +131,7 @@ describe("a data directory that cannot be served", () => {
       for (let n = 1; n <= 7; n += 1) writeFileSync(join(path, `photo-${n}.jpg`), "");
       assert.throws(() => open(path), {
         code: "FOREIGN_DIRECTORY",
-        message: /it holds photo-1\.jpg, .*photo-5\.jpg and 2 more; choose an empty directory/,
+        message: /it contains photo-1\.jpg, .*photo-5\.jpg and 2 more; choose an empty directory/,
       });
       assert.equal(existsSync(join(path, "LOCK")), false);
     });

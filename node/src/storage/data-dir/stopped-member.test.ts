@@ -124,7 +124,7 @@ test("damage is reported, and never results in less data", async (t) => {
 test("a state that fails a hash check in the log is rejected", async (t) => {
   const check = commandEntry(1025, { type: "verifyHash", index: 1024, hash: 1 });
   const path = await makeMember(t, [...putEntries(2, 1024), check]);
-  await assert.rejects(salvage(t, path), { code: "CORRUPT", message: /differs .* entry 1024/ });
+  await assert.rejects(salvage(t, path), { code: "CORRUPT", message: /diverged .* entry 1024/ });
 });
 
 test("a snapshot counts from the moment that CURRENT names it", async (t) => {
