@@ -66,7 +66,7 @@ export const electionBugs: readonly Mutant[] = [
   },
   {
     bug: "the longer log wins an election, whatever its last term",
-    seenIn: "Raft §5.4.1, Metric 8",
+    seenIn: "Raft §5.4.1, Figure 8",
     edits: [
       {
         file: "raft/election/vote.ts",

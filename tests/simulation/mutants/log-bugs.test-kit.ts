@@ -96,7 +96,7 @@ export const logBugs: readonly Mutant[] = [
   },
   {
     bug: "an entry of an older term is committed by counting",
-    seenIn: "Raft Metric 8",
+    seenIn: "Raft Figure 8",
     edits: [
       {
         file: "raft/replication/leader.ts",
@@ -113,7 +113,7 @@ export const logBugs: readonly Mutant[] = [
   },
   {
     bug: "a follower commits beyond what the leader's message showed to agree",
-    seenIn: "Raft Metric 2, min(leaderCommit, last new entry)",
+    seenIn: "Raft Figure 2, min(leaderCommit, last new entry)",
     edits: [
       {
         file: "raft/replication/follower.ts",
