@@ -1,6 +1,6 @@
 /**
- * Alarms tell administrators and the operator that writes fail on a node that is otherwise healthy.
- * Readiness can't: such a node still serves reads, and the deletes that make room.
+ * Alarms report to administrators and the operator that writes fail on a node that is otherwise
+ * healthy. Readiness can't: such a node still serves reads, and the deletes that free space.
  */
 import type { Alarm } from "@kvcluster/protocol";
 import type { ReplicaStatus } from "../replica/index.ts";
@@ -49,16 +49,18 @@ export interface AlarmSources {
   readonly areWritesFailing: boolean;
 }
 
-const MAKE_ROOM = "grow the volume, or delete keys and compact";
+const FREE_SPACE = "grow the volume, or delete keys and compact";
 
 /** Returns the most specific alarm, if any. */
 export function alarmsOf(sources: AlarmSources): readonly Alarm[] {
   if (sources.isDiskFull) {
-    return [{ code: "DISK_FULL", message: `the disk is full and puts are rejected: ${MAKE_ROOM}` }];
+    return [
+      { code: "DISK_FULL", message: `the disk is full and puts are rejected: ${FREE_SPACE}` },
+    ];
   }
   if (sources.isLimitingWriters) {
     const effect = "the disk is almost full, and clients that write a lot are rejected";
-    return [{ code: "DISK_LOW", message: `${effect}: ${MAKE_ROOM}` }];
+    return [{ code: "DISK_LOW", message: `${effect}: ${FREE_SPACE}` }];
   }
   if (!sources.areWritesFailing) return [];
   const message = "writes time out or are rejected: check the load and the latency of the disks";

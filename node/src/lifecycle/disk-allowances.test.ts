@@ -26,7 +26,7 @@ function take(
   );
 }
 
-test("who has stored their allowance can still delete, and others can write", () => {
+test("a client that has used its allowance can still delete, and others can write", () => {
   const allowances = new DiskAllowances({ monotonicMs: () => 0 });
   assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);
   const batch: Command = {
@@ -47,7 +47,7 @@ test("who has stored their allowance can still delete, and others can write", ()
   assert.deepEqual(take(allowances, "modest", put, batch), [true, true]);
 });
 
-test("an allowance is new after half an hour", () => {
+test("an allowance is renewed after half an hour", () => {
   const clock = { nowMs: 5 };
   const allowances = new DiskAllowances({ monotonicMs: () => clock.nowMs });
   assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);

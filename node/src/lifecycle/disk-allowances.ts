@@ -1,22 +1,22 @@
 /**
- * Keeps one writer from filling the disk for all. Before the reserve is reached, and puts of
- * everybody are rejected, each writer may store only a small part of it in a while. Whoever writes
- * little, such as an application that holds a lock, goes on for hours.
+ * Keeps one client from filling the disk for everyone. When the free space approaches the reserve,
+ * each client may store only a small part of the reserve per period. A client that writes little,
+ * such as an application that holds a lock, can continue for hours.
  *
  * Each node counts what its own clients store, and forgets it when it restarts.
  */
 import { allPuts, type Command, type DeleteOperation, type PutOperation } from "../kv/index.ts";
 import { type ClientIdentity, ReplicaError, type Runtime } from "../replica/index.ts";
 
-/** Through all of three nodes, with what history and RocksDB add, a writer takes a quarter. */
+/** Through three nodes, and with the overhead of history and RocksDB, a client takes a quarter. */
 const RESERVE_DIVISOR = 32;
 const PERIOD_MS = 30 * 60_000;
-/** Those who come later share one allowance. */
+/** Further clients share one allowance. */
 const WRITERS_MAX = 10_000;
-/** A row has more than its key and value, in the log, the state and the history. */
+/** The overhead of a row in the log, the state and the history. */
 const ROW_BYTES = 128;
 
-/** What one writer may store in a period on a node with this reserve. */
+/** Returns the bytes that one client may store in a period on a node with this reserve. */
 export function allowanceOf(reserveBytes: number): number {
   return reserveBytes / RESERVE_DIVISOR;
 }
@@ -25,7 +25,7 @@ function bytesOfOne(operation: PutOperation | DeleteOperation): number {
   return operation.type === "put" ? ROW_BYTES + operation.key.length + operation.value.length : 0;
 }
 
-/** What a command adds to the disk. Whoever makes room is never rejected. */
+/** Returns the bytes that a command adds to the disk. Deletes and compactions add none. */
 export function bytesStoredBy(command: Command): number {
   switch (command.type) {
     case "put":
@@ -58,7 +58,7 @@ export class DiskAllowances {
     return this.#runtime.monotonicMs() < this.#rejectsUntilMs;
   }
 
-  /** Counts what `command` stores. Returns why it may not be proposed now; null when it may. */
+  /** Counts what `command` stores. Returns an error if the client's allowance is used up. */
   rejection(writer: ClientIdentity, command: Command, allowanceBytes: number): ReplicaError | null {
     const bytes = bytesStoredBy(command);
     if (bytes === 0) return null;
@@ -79,8 +79,8 @@ export class DiskAllowances {
     const minutes = Math.ceil((this.#periodEndsMs - nowMs) / 60_000);
     return new ReplicaError(
       "OVERLOADED",
-      `the disk fills up, and ${writer.subject} has stored ${stored} bytes of late, above the ` +
-        `limit of ${allowanceBytes}; free space, grow the volume, or write again in ${minutes} min`,
+      `the disk is almost full, and ${writer.subject} has recently written ${stored} bytes ` +
+        `(limit: ${allowanceBytes}); free space, grow the volume, or retry in ${minutes} min`,
     );
   }
 }

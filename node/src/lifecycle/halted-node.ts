@@ -1,6 +1,6 @@
 /**
- * Stands in for a node whose data directory is damaged, or was written by a newer program, or whose
- * encryption keys aren't available yet. It opens nothing there and serves nothing, but it reports
+ * Stands in for a node whose data directory is damaged, or was written by a newer version, or whose
+ * encryption keys aren't available yet. It opens no data and rejects all requests, but it reports
  * why. Without that report, the operator couldn't know whether the data must be replaced or kept.
  */
 import { randomBytes } from "node:crypto";
@@ -16,17 +16,17 @@ import {
 import type { Sealer } from "../service/index.ts";
 import { StorageError } from "../storage/index.ts";
 
-/** Phases in which a node serves nothing because of its data. */
+/** Phases in which a node rejects all requests because of its data. */
 export type HaltedPhase = Extract<NodePhase, "corrupt" | "incompatible">;
 
-/** null for an error that has another cause than the data: the process must end. */
+/** Returns null if the error isn't caused by the data. The process must exit then. */
 export function haltedPhaseOf(error: unknown): HaltedPhase | null {
   if (!(error instanceof StorageError)) return null;
   if (error.code === "NEWER_VERSION") return "incompatible";
   return error.code === "CORRUPT" ? "corrupt" : null;
 }
 
-/** What a node responds that can't be used in this phase. */
+/** The error code for requests in each phase. */
 const codes = { corrupt: "CORRUPT", incompatible: "NEWER_VERSION", starting: "STARTING" } as const;
 
 export class HaltedNode implements NodeService, Sealer {
@@ -36,7 +36,7 @@ export class HaltedNode implements NodeService, Sealer {
   readonly #reason: () => string;
   readonly #incarnation = toIncarnation(randomBytes(16).toString("hex"));
 
-  /** @param reason names the damaged file, the format that the program lacks, or the key service */
+  /** @param reason names the damaged file, the unsupported format, or the key service */
   constructor(name: string, phase: keyof typeof codes, reason: () => string) {
     this.name = name;
     this.#phase = phase;
@@ -47,7 +47,7 @@ export class HaltedNode implements NodeService, Sealer {
     return this.#phase;
   }
 
-  /** The directory may have one that this program can't read. */
+  /** The directory may have one that this version can't read. */
   identity(): null {
     return null;
   }
@@ -77,7 +77,7 @@ export class HaltedNode implements NodeService, Sealer {
   }
 
   async drain(): Promise<void> {
-    // It leads nothing.
+    // It isn't a leader, so there's nothing to transfer.
   }
 
   async openSnapshot(): Promise<SnapshotSource> {

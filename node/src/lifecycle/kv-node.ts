@@ -1,7 +1,7 @@
 /**
- * One node's life: blank until it is told who it is, then recovering, serving, draining, gone. Owns
- * the replica, its store and its transport, and ends them in the order in which they depend on each
- * other.
+ * The lifecycle of a node: blank until it's bootstrapped or joins a cluster, then starting,
+ * serving, draining and closed. It owns the replica, the storage and the transport, and closes
+ * them in the order of their dependencies.
  */
 import { statfsSync } from "node:fs";
 import type { Alarm } from "@kvcluster/protocol";
@@ -12,17 +12,21 @@ import type { Incarnation } from "../raft/index.ts";
 import {
   type AppliedListeners,
   type ClientIdentity,
+  type Divergence,
+  type HashComparison,
   type Identity,
   type JoinRequest,
   type NodePhase,
   type NodeService,
   type PendingChange,
+  type PrefixUsage,
   Replica,
   ReplicaError,
   type ReplicaService,
   type Runtime,
   type SealingKeys,
   type SnapshotSource,
+  type UsageMeter,
 } from "../replica/index.ts";
 import { listenAddress } from "../server/listen-address.ts";
 import { replicaOptions } from "../server/replica-settings.ts";
@@ -46,17 +50,79 @@ import {
 import { alarmsOf, SAMPLE_MS, WriteFailures } from "./alarms.ts";
 import { DiskAllowances } from "./disk-allowances.ts";
 import {
-  DiskGuard,
+  DiskMonitor,
   type DiskSpace,
+  diskShares,
   GuardedReplica,
+  GuardedTransport,
   lastReserveBytes,
   reserveBytes,
-} from "./disk-guard.ts";
-import { diskShares, writeBufferWithin } from "./disk-shares.ts";
-import { GuardedTransport } from "./guarded-transport.ts";
+  writeBufferWithin,
+} from "./disk-monitor.ts";
 import { type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
-import { describeComparison, describeDivergence } from "./hash-report.ts";
-import type { NodeUsage } from "./node-usage.ts";
+
+/** Log lines for replicas whose hashes differ: who agrees, and whose copy is wrong. */
+type LogLine = readonly [fields: object, message: string];
+
+function hexadecimal(hash: number): string {
+  return hash.toString(16).padStart(8, "0");
+}
+
+/** Logged by the replica that differs. */
+function describeDivergence({ index, expected, actual }: Divergence): LogLine {
+  return [
+    { index, majorityHash: hexadecimal(expected), ownHash: hexadecimal(actual) },
+    "corrupt: the hash differs from that of the majority; this replica has stopped serving",
+  ];
+}
+
+/** Logged by the leader. */
+function describeComparison({ index, majority, members }: HashComparison): LogLine {
+  const namesWhere = (isWanted: (report: (typeof members)[number]["report"]) => boolean) =>
+    members.filter(({ report }) => isWanted(report)).map(({ name }) => name);
+  const silent = namesWhere((report) => report === null);
+  if (majority === null) {
+    const hashes = members.flatMap(({ name, report }) =>
+      report === null ? [] : [[name, hexadecimal(report.hash)]],
+    );
+    const unconfirmedCopies = namesWhere((report) => report?.isCopy === true);
+    return [
+      { index, hashes: Object.fromEntries(hashes), unconfirmedCopies, silent },
+      "corruption check without a verdict: the hashes differ, and no majority proves one right",
+    ];
+  }
+  const healthy = namesWhere((report) => report?.hash === majority);
+  const corrupt = namesWhere((report) => report !== null && report.hash !== majority);
+  return [
+    { index, healthy, corrupt, silent },
+    `corrupt: ${corrupt.join(", ")}; healthy: ${healthy.join(", ")}`,
+  ];
+}
+
+/**
+ * Measures the usage of prefixes that have a quota. It remembers the prefixes until the storage is
+ * open, because policies are loaded before that.
+ */
+export class NodeUsage implements UsageMeter {
+  #prefixes: readonly Uint8Array[] = [];
+  /** Of the storage that is open. */
+  #meter: UsageMeter | null = null;
+
+  countUsage(prefixes: readonly Uint8Array[]): void {
+    this.#prefixes = prefixes;
+    this.#meter?.countUsage(prefixes);
+  }
+
+  get usage(): readonly PrefixUsage[] {
+    return this.#meter?.usage ?? [];
+  }
+
+  /** Called once the storage is open. */
+  attach(meter: UsageMeter): void {
+    this.#meter = meter;
+    if (this.#prefixes.length > 0) meter.countUsage(this.#prefixes);
+  }
+}
 
 export interface KvNodeSetup {
   readonly config: Config;
@@ -68,18 +134,18 @@ export interface KvNodeSetup {
   readonly runtime: Runtime;
   readonly log: Logger;
   onTiming(timing: StorageTiming): void;
-  /** The disk failed or lies: the process must end. */
+  /** The disk has failed: the process must exit. */
   onFatal(error: StorageError): void;
 }
 
-/** The history is compacted by history segments: it needs several to stay within its bytes. */
+/** The history is compacted one segment at a time, so it needs several to stay within its limit. */
 const HISTORY_SEGMENTS_MIN = 4;
 
 /** What runs once the node has an identity. */
 interface Running {
   readonly replica: Replica;
   readonly guarded: ReplicaService;
-  readonly guard: DiskGuard;
+  readonly monitor: DiskMonitor;
   readonly failures: WriteFailures;
   readonly stopSampling: () => void;
   readonly opened: OpenedStorage;
@@ -119,8 +185,8 @@ export class KvNode implements NodeService {
   /** Monotonic ms. */
   #drainsUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
-  /** Why the node serves nothing any more, while its process stays. */
-  #fault: { readonly phase: HaltedPhase; readonly reason: string } | null = null;
+  /** Why the node has stopped serving. Its process keeps running. */
+  #halted: { readonly phase: HaltedPhase; readonly reason: string } | null = null;
 
   constructor(setup: KvNodeSetup) {
     this.#setup = setup;
@@ -132,14 +198,17 @@ export class KvNode implements NodeService {
   async start(): Promise<void> {
     const { directory, log } = this.#setup;
     if (directory.identity === null) {
-      log.info({ dataDir: directory.path }, "blank: waits for bootstrap or join");
+      log.info(
+        { dataDir: directory.path },
+        "no data yet: waiting to be bootstrapped or to join a cluster",
+      );
       return;
     }
     await this.#open(directory.identity);
   }
 
   phase(): NodePhase {
-    if (this.#fault !== null) return this.#fault.phase;
+    if (this.#halted !== null) return this.#halted.phase;
     const isDraining = this.#setup.runtime.monotonicMs() < this.#drainsUntilMs;
     if (this.#running === null) {
       if (isDraining) return "draining";
@@ -161,8 +230,8 @@ export class KvNode implements NodeService {
 
   replica(writer: ClientIdentity | null = null): ReplicaService | null {
     if (this.#running === null) return null;
-    const { guarded, guard } = this.#running;
-    const allowanceBytes = writer === null ? null : guard.allowanceBytes();
+    const { guarded, monitor } = this.#running;
+    const allowanceBytes = writer === null ? null : monitor.allowanceBytes();
     if (writer === null || allowanceBytes === null) return guarded;
     const rejection = (command: Command): ReplicaError | null =>
       this.#allowances.rejection(writer, command, allowanceBytes);
@@ -170,15 +239,15 @@ export class KvNode implements NodeService {
   }
 
   dataError(): string | null {
-    return this.#fault?.reason ?? null;
+    return this.#halted?.reason ?? null;
   }
 
   alarms(): readonly Alarm[] {
     if (this.#running === null) return [];
-    const { guard, failures } = this.#running;
+    const { monitor, failures } = this.#running;
     return alarmsOf({
-      isDiskFull: guard.isLow,
-      isLimitingWriters: guard.allowanceBytes() !== null && this.#allowances.isRejecting,
+      isDiskFull: monitor.isLow,
+      isLimitingWriters: monitor.allowanceBytes() !== null && this.#allowances.isRejecting,
       areWritesFailing: failures.isFailing,
     });
   }
@@ -190,15 +259,15 @@ export class KvNode implements NodeService {
 
   async join(request: JoinRequest): Promise<Identity> {
     this.#assertBlank();
-    const fault = this.#setup.directory.admissionError(request);
-    if (fault !== null) throw new ReplicaError("STALE_ADMISSION", fault);
+    const problem = this.#setup.directory.admissionError(request);
+    if (problem !== null) throw new ReplicaError("STALE_ADMISSION", problem);
     return this.#become(this.#setup.directory.join(request));
   }
 
   async drain(durationMs: number = Number.POSITIVE_INFINITY): Promise<void> {
     const { runtime, log, config } = this.#setup;
     const nowMs = runtime.monotonicMs();
-    if (nowMs >= this.#drainsUntilMs) log.info("draining: not ready, leadership is handed over");
+    if (nowMs >= this.#drainsUntilMs) log.info("draining: not ready, transferring leadership");
     this.#drainsUntilMs = Math.max(this.#drainsUntilMs, nowMs + durationMs);
     const { shutdownGraceMs } = config.timeouts;
     await this.#running?.replica.drain(shutdownGraceMs, this.#drainsUntilMs);
@@ -224,7 +293,7 @@ export class KvNode implements NodeService {
 
   /** null while the node is blank. */
   diskSpace(): DiskSpace | null {
-    return this.#running?.guard.space() ?? null;
+    return this.#running?.monitor.space() ?? null;
   }
 
   /** Shuts down in order and rejects pending requests. The state is durable afterwards. */
@@ -238,7 +307,7 @@ export class KvNode implements NodeService {
     const running = this.#running;
     this.#running = null;
     if (running === null) return;
-    running.guard.close();
+    running.monitor.close();
     running.stopSampling();
     running.replica.stop();
     await running.transport.close();
@@ -246,17 +315,17 @@ export class KvNode implements NodeService {
   }
 
   /**
-   * A restart repairs neither damaged data nor data that is too new. The node leaves its cluster
-   * alone from now on, but the process stays and reports why.
+   * A restart repairs neither damaged data nor data that is too new. The node stops taking part in
+   * its cluster, but the process keeps running and reports why.
    */
   #halt(phase: HaltedPhase, error: Error): void {
-    if (this.#fault !== null) return;
-    this.#fault = { phase, reason: error.message };
+    if (this.#halted !== null) return;
+    this.#halted = { phase, reason: error.message };
     const { log, runtime } = this.#setup;
     log.error({ err: error }, `the node serves nothing: ${error.message}`);
     this.#end().catch((cause: Error) => {
       // Damaged data can also fail to close; the next start finds the damage again.
-      if (phase === "corrupt") log.error({ err: cause }, "the damaged state was not closed");
+      if (phase === "corrupt") log.error({ err: cause }, "couldn't close the damaged state");
       else runtime.fatal(cause);
     });
   }
@@ -273,9 +342,9 @@ export class KvNode implements NodeService {
 
   #assertBlank(): void {
     const identity = this.identity();
-    if (this.#fault !== null) {
-      const code = this.#fault.phase === "corrupt" ? "CORRUPT" : "NEWER_VERSION";
-      throw new ReplicaError(code, this.#fault.reason);
+    if (this.#halted !== null) {
+      const code = this.#halted.phase === "corrupt" ? "CORRUPT" : "NEWER_VERSION";
+      throw new ReplicaError(code, this.#halted.reason);
     }
     if (this.#isClosed) throw new ReplicaError("SHUTTING_DOWN", "the node is shutting down");
     if (identity === null && !this.#isStarting) return;
@@ -283,7 +352,7 @@ export class KvNode implements NodeService {
     throw new ReplicaError("ALREADY_BOOTSTRAPPED", `${this.name} has an identity already${who}`);
   }
 
-  /** The identity is on the disk: a node that cannot live by it must end and recover. */
+  /** The identity is on the disk: if the node can't start with it, it must exit and recover. */
   async #become(identity: Identity): Promise<Identity> {
     try {
       await this.#open(identity);
@@ -317,12 +386,12 @@ export class KvNode implements NodeService {
       throw error;
     });
     this.#setup.usage.attach(opened.meter);
-    const guard = this.#createGuard();
+    const monitor = this.#createMonitor();
     const replica = new Replica({
       options,
       recovered: opened.recovered,
       storage: opened.storage,
-      transport: new GuardedTransport(transport, guard),
+      transport: new GuardedTransport(transport, monitor),
       runtime,
       observer: {
         onApplied: (revision) => {
@@ -335,15 +404,15 @@ export class KvNode implements NodeService {
         onPendingChanges: (pending) => logPending(log, pending),
       },
       keys: this.#setup.keys,
-      takesExpiry: () => guard.takesExpiry(),
-      takesValues: () => !guard.isLow,
+      takesExpiry: () => monitor.takesExpiry(),
+      takesValues: () => !monitor.isLow,
     });
     replica.start();
     log.info({ ...identity, ...opened.recovered.summary }, "recovered");
     const failures = new WriteFailures();
     const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
-    const guarded = new GuardedReplica(replica, guard);
-    return { replica, guarded, guard, failures, stopSampling, opened, transport };
+    const guarded = new GuardedReplica(replica, monitor);
+    return { replica, guarded, monitor, failures, stopSampling, opened, transport };
   }
 
   #createTransport({ clusterId, nodeId, incarnation }: Identity): TcpTransport {
@@ -391,7 +460,7 @@ export class KvNode implements NodeService {
           STORAGE_DEFAULTS.historySegmentBytes,
           shares.historyBytesMax / HISTORY_SEGMENTS_MIN,
         ),
-        // More than what allowances writers, or deletes wouldn't end the rationing.
+        // Above the level at which allowances apply, or deletes wouldn't lift them.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
         segmentBytes: config.log.segmentBytes,
@@ -409,17 +478,17 @@ export class KvNode implements NodeService {
     });
   }
 
-  #createGuard(): DiskGuard {
+  #createMonitor(): DiskMonitor {
     const { config, directory, runtime, log } = this.#setup;
-    return new DiskGuard({
+    return new DiskMonitor({
       path: directory.path,
       freeBytesMin: config.storage.freeBytesMin,
       runtime,
       onChange: (isLow, freeBytes) => {
         if (isLow) log.error({ freeBytes }, "disk almost full: writes are rejected");
-        else log.info({ freeBytes }, "there is room on the disk again");
+        else log.info({ freeBytes }, "the disk has enough free space again");
       },
-      onError: (error) => log.error({ err: error }, "the file system does not tell its free space"),
+      onError: (error) => log.error({ err: error }, "couldn't read the free disk space"),
     });
   }
 }

@@ -17,10 +17,9 @@ import {
 } from "../auth/index.ts";
 import type { Config } from "../config/index.ts";
 import { type Encryption, KmsPlugin, openEncryption, WrappedKeys } from "../crypto/index.ts";
-import { lastReserveBytes } from "../lifecycle/disk-guard.ts";
+import { lastReserveBytes } from "../lifecycle/disk-monitor.ts";
 import { HaltedNode, type HaltedPhase, haltedPhaseOf } from "../lifecycle/halted-node.ts";
-import { KvNode } from "../lifecycle/kv-node.ts";
-import { NodeUsage } from "../lifecycle/node-usage.ts";
+import { KvNode, NodeUsage } from "../lifecycle/kv-node.ts";
 import {
   createMetrics,
   type Metrics,

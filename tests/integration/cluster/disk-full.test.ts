@@ -165,7 +165,7 @@ diskTest(
     await greedy.set("flood/first", "x");
     disk.fill(120 * MIB);
     const [puts, stopped] = await flood(greedy);
-    assert.match(stopped.message, /OVERLOADED: the disk fills up, and greedy has stored/);
+    assert.match(stopped.message, /OVERLOADED: the disk is almost full, and greedy has recently/);
     assert.deepEqual(await alarms(), ["DISK_LOW"]);
     t.diagnostic(`stopped after ${puts} puts of 64 KiB`);
     assert.equal((await greedy.get("flood/first"))?.text(), "x", "it reads");

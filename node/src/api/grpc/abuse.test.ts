@@ -84,7 +84,7 @@ test("a client that cancels a call has left, and that is no error", async () => 
   assert.deepEqual(errorsOf(etcd), []);
 });
 
-test("a contender that gives up makes room, but not for itself", async () => {
+test("a contender that gives up leaves the queue, unless it asks again", async () => {
   await using etcd = await makeEtcd();
   const lockAs = (lease: bigint) => {
     const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
@@ -112,7 +112,7 @@ test("a contender that gives up makes room, but not for itself", async () => {
   assert.equal(await versionOf("job/b"), 1n);
 });
 
-test("a contender that loses its connection makes room, also with an audit log", async () => {
+test("a contender that loses its connection leaves the queue, also with an audit log", async () => {
   using directory = makeDirectory();
   await using etcd = await makeEtcd(`--audit.file=${directory.path}/audit.log`);
   const locks = [LockRequest, LockResponse] as const;
@@ -135,7 +135,7 @@ test("a contender that loses its connection makes room, also with an audit log",
   assert.equal(await contenders(), 0);
 });
 
-test("answers that nobody reads take no more memory than they may", async () => {
+test("unread responses stay within the memory budget", async () => {
   await using etcd = await makeEtcd(
     "--limits.memoryBudgetBytes=4194304",
     "--timeouts.shutdownGraceMs=0",
@@ -158,14 +158,14 @@ test("answers that nobody reads take no more memory than they may", async () => 
   assert.deepEqual([...rejected].sort(), [14, 8]);
 });
 
-test("strangers take no memory from those who have a token", async () => {
+test("unauthenticated clients can't send large messages", async () => {
   await using etcd = await makeEtcd();
   const login = etcd.call("etcdserverpb.Auth/Authenticate", [unread, unread], null);
   login.send(Buffer.alloc(1_000_000)).end();
   assert.equal((await login.ended).status, 3);
 });
 
-test("requests on a stream take turns, but not behind the events of watches", async (t) => {
+test("requests on a stream are scheduled, but not behind watch events", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   t.mock.method(etcd.service.scheduler.sends, "run", () => new Promise(() => undefined));
   const turns = t.mock.method(TaskQueue.prototype, "run").mock;
@@ -175,7 +175,7 @@ test("requests on a stream take turns, but not behind the events of watches", as
   assert.equal(turns.callCount(), 100);
 });
 
-test("whoever locks without a lease gets one", async () => {
+test("a client that locks without a lease gets one", async () => {
   await using etcd = await makeEtcd();
   const lock = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
   const { key } = await etcd.ask(lock, { name: bytes("job"), lease: 0n });
@@ -233,11 +233,11 @@ test("after the end of a watch, none of its events follow", async () => {
   await call.send(watchOf("a", "", { startRevision: 1n })).next();
   for (let i = 0; i < 10; i += 1) await put(etcd, "b", "");
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
-  const told: boolean[] = [];
+  const received: boolean[] = [];
   for (let response = await call.next(); response !== null; response = await call.next()) {
-    told.push(response.canceled);
+    received.push(response.canceled);
   }
-  assert.equal(told.at(-1), true);
+  assert.equal(received.at(-1), true);
 });
 
 test("a thousand questions for the progress at once have two responses", async () => {
@@ -286,7 +286,7 @@ test("a node that serves nothing any more sends its clients elsewhere", async ()
   await assert.rejects(async () => await put(etcd, "a", ""), { code: /^ERR_HTTP2_/ });
 });
 
-test("nobody can connect before the node has been ready, and everybody afterwards", async (t) => {
+test("connections are accepted only once the node has been ready", async (t) => {
   await using api = await makeApi();
   const server = makeServer(api);
   t.after(() => server.close());

@@ -1,9 +1,58 @@
-/** The messages of one call, on its HTTP/2 stream. */
+/** The messages of one call on its HTTP/2 stream, and the memory that open streams take. */
 import type { MemoryBudget, MemoryClient } from "../../service/index.ts";
-import type { Client, Messages } from "../rpc/index.ts";
-import { hasLeft, statusCodes } from "../rpc/index.ts";
+import { type Client, hasLeft, type Messages, statusCodes } from "../rpc/index.ts";
 import { MessageReader, prefixOf } from "./framing.ts";
-import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
+import {
+  encodeHeaders,
+  type RequestHeaders,
+  type ServerStream,
+  type StreamListener,
+} from "./http2/index.ts";
+
+/** Memory of an open stream, without its headers. */
+export const STREAM_BYTES: number = 2 * 1024;
+
+interface Stream {
+  readonly owner: MemoryClient;
+  streamBytes: number;
+  destroy(): unknown;
+}
+
+/**
+ * Charges streams to the memory budget until they close, which can be long after their response.
+ */
+export class OpenStreams {
+  readonly #budget: MemoryBudget;
+  /** The oldest comes first. */
+  readonly #anonymous = new Set<Stream>();
+
+  constructor(budget: MemoryBudget) {
+    this.#budget = budget;
+  }
+
+  /** Returns false if the client has used up its share. */
+  open(stream: Stream, headers: RequestHeaders): boolean {
+    let bytes = STREAM_BYTES;
+    for (const value of headers.values()) bytes += value.length;
+    while (!this.#budget.streams.tryReserve(stream.owner, bytes)) {
+      // Unauthenticated clients can't be distinguished. A login is brief, so the oldest is closed.
+      const [oldest] = this.#anonymous;
+      if (stream.owner !== null || oldest === undefined) return false;
+      this.close(oldest);
+      oldest.destroy();
+    }
+    stream.streamBytes = bytes;
+    if (stream.owner === null) this.#anonymous.add(stream);
+    return true;
+  }
+
+  /** Only the first call has an effect. */
+  close(stream: Stream): void {
+    this.#budget.streams.release(stream.owner, stream.streamBytes);
+    stream.streamBytes = 0;
+    if (stream.owner === null) this.#anonymous.delete(stream);
+  }
+}
 
 const responseFields = { ":status": "200", "content-type": "application/grpc" };
 const responseHeaders = encodeHeaders(responseFields);

@@ -63,7 +63,7 @@ test("one watch too many is canceled, and the others of its stream go on", async
   watch.cancel();
 });
 
-test("whoever waits for a lock has sent a request, and has none in flight", async () => {
+test("a client that waits for a lock has sent a request, and has none in flight", async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 1, requestsInFlight: 1 });
   const lock = (name: string) => {
     const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);

@@ -245,7 +245,7 @@ test("a transaction reads an earlier revision if it does nothing else", async ()
   await assert.rejects(transact(etcd, mixed), /only if it does nothing else/);
 });
 
-test("a put keeps what it is told to keep", async () => {
+test("a put can keep the existing value or lease", async () => {
   await using etcd = await makeEtcd();
   await put(etcd, putOf("a", "1"));
   const kept = await put(etcd, putOf("a", "", { ignoreValue: true, prevKv: true }));
@@ -421,9 +421,9 @@ test("a token opens what it grants, in every call", async () => {
   const rejected = await watch.send(watchOf("secret", "")).next();
   assert.deepEqual([rejected?.canceled, rejected?.watchId], [true, -1n]);
   watch.end();
-  const stranger = etcd.call(`${KV}/Range`, ranges, null);
+  const anonymous = etcd.call(`${KV}/Range`, ranges, null);
   await assert.rejects(
-    etcd.ask(stranger, rangeOf("a")),
+    etcd.ask(anonymous, rangeOf("a")),
     /^Error: 3: etcdserver: user name is empty/,
   );
 });

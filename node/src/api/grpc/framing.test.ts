@@ -33,7 +33,7 @@ test("a message that is too long is rejected before it arrives", () => {
 test("a compressed message is rejected", () => {
   const compressed = frame(Buffer.from("a"));
   compressed[0] = 1;
-  assert.throws(() => [...push(new MessageReader(10), compressed)], /no compressed messages/);
+  assert.throws(() => [...push(new MessageReader(10), compressed)], /compressed messages aren't/);
 });
 
 test("a message that comes byte by byte takes no more memory than another", () => {

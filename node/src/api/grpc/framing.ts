@@ -1,5 +1,5 @@
 /**
- * How gRPC packs messages into the body of an HTTP/2 request or answer: each with a flag and its
+ * How gRPC packs messages into the body of an HTTP/2 request or response: each with a flag and its
  * length in front.
  */
 import { GrpcError, statusCodes } from "../rpc/index.ts";
@@ -69,7 +69,7 @@ export class MessageReader {
 
   #readLength(): number {
     if (this.#buffer[0] !== 0) {
-      const detail = "this server reads no compressed messages: send grpc-encoding identity";
+      const detail = "compressed messages aren't supported: use grpc-encoding identity";
       throw new GrpcError(statusCodes.unimplemented, detail);
     }
     const length = this.#buffer.readUInt32BE(1);

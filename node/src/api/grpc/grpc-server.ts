@@ -11,11 +11,10 @@ import {
 } from "../../service/index.ts";
 import type { Call, Messages, Method, Methods } from "../rpc/index.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes, toGrpcError } from "../rpc/index.ts";
-import { CallStream, type Intake } from "./call-stream.ts";
+import { CallStream, type Intake, OpenStreams } from "./call-stream.ts";
 import { encodeHeaders, type ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
-import { OpenStreams } from "./open-streams.ts";
 import { withReflection } from "./reflection.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
@@ -36,14 +35,14 @@ export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance
   readonly metrics: RequestMetrics;
 }
 
-/** This node serves nothing, and may never do again. */
+/** Errors of a node that has stopped serving and may never serve again. */
 const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
-/** Beside the longest value, for keys and the fields of a message. */
+/** In addition to the longest value, for keys and the fields of a message. */
 const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
 /** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
 const STREAM_OVERHEAD_BYTES = 8 * 1024;
 
-/** What people use here, by the beginning of a path that only etcd has. */
+/** What to use instead of etcd's unsupported methods, by path prefix. */
 const insteadOf: readonly (readonly [string, string])[] = [
   ["/etcdserverpb.Maintenance/Snapshot", "`kv snapshot save FILE` makes a backup"],
   ["/etcdserverpb.Maintenance/Downgrade", "KVCluster has its own versions"],
@@ -88,7 +87,7 @@ async function serveWithinLimits(
   const { clients } = call.service;
   const client = clients.enter(identity);
   if (method.isStream) {
-    // It writes a key and then waits for its turn, which isn't a request in flight any more.
+    // It writes a key and then waits for a lock or an election, which doesn't count as in flight.
     clients.leave(client, 0);
     return await method.serve(messages, call);
   }
@@ -127,13 +126,13 @@ export class GrpcServer {
   readonly #shared: Shared;
   readonly #intake: Intake;
   readonly #streamsIntake: Intake;
-  /** For clients that have shown no token yet, so that they can't use up the node's memory. */
-  readonly #strangersIntake: Intake;
+  /** For public methods, so that unauthenticated clients can't send large messages. */
+  readonly #publicIntake: Intake;
   readonly #open: OpenStreams;
-  /** Calls that take as long as their clients like. */
+  /** Streaming calls, which have no time limit. */
   readonly #streams = new Map<CallStream, Request>();
   readonly #stopMonitor: () => void;
-  /** This node has been ready since it started. It may have no leader by now, and says so. */
+  /** Whether this node has ever been ready. It may have lost its leader since. */
   #hasBegun = false;
 
   constructor(setup: GrpcServerSetup) {
@@ -149,7 +148,7 @@ export class GrpcServer {
       messageBytesMax: 2 * limits.keyBytesMax + STREAM_OVERHEAD_BYTES,
       budget: service.memory,
     };
-    this.#strangersIntake = {
+    this.#publicIntake = {
       messageBytesMax: limits.headerBytesMax,
       budget: service.memory,
     };
@@ -171,12 +170,12 @@ export class GrpcServer {
     });
   }
 
-  /** Resolves with `host:port`, where the port is the real one. */
+  /** Starts listening. Resolves with `host:port`, with the assigned port if `port` is 0. */
   listen(host: string, port: number): Promise<string> {
     return this.#listener.listen(host, port);
   }
 
-  /** Takes no more calls, and cuts those that take longer than the grace period. */
+  /** Stops accepting calls, and aborts those that outlast the shutdown grace period. */
   close(): Promise<void> {
     // Their clients continue at another node.
     this.#stopMonitor();
@@ -188,7 +187,7 @@ export class GrpcServer {
 
   #handle(stream: ServerStream, origin: Origin): CallStream | null {
     const { headers } = stream;
-    // Any website can make browsers send other types, with the certificate of whoever visits it.
+    // Any website can make browsers send other types, with the visitor's client certificate.
     const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
     const path = headers.get(":path") ?? "";
     const method = isGrpc ? this.#methods.get(path) : undefined;
@@ -198,7 +197,7 @@ export class GrpcServer {
     const isStream = method?.isStream === true;
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     const { identity, rejection } = identify(method, call);
-    origin.connection.isKnown ||= identity !== null;
+    origin.connection.isAuthenticated ||= identity !== null;
     messages.owner = identity;
     call.owner = identity;
     if (!this.#open.open(messages, headers)) return null;
@@ -211,14 +210,14 @@ export class GrpcServer {
     if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
     const request = { path, method, origin, identity, rejection, needsLeader: call.needsLeader };
     this.#respond(messages, call, request).catch((error: unknown) => {
-      this.#setup.log.error({ err: error }, "a call of the etcd API ended in an unexpected way");
+      this.#setup.log.error({ err: error }, "a gRPC call failed unexpectedly");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
     });
     return messages;
   }
 
   #intakeOf(method: Method | undefined): Intake {
-    if (method?.isPublic) return this.#strangersIntake;
+    if (method?.isPublic) return this.#publicIntake;
     return method?.isStream && !method.mutates ? this.#streamsIntake : this.#intake;
   }
 

@@ -23,7 +23,7 @@ export interface ListenerSetup {
   readonly timeouts: TimeoutsConfig;
   /** null: plain HTTP/2. */
   readonly certificate: CertificateSource | null;
-  /** Of no consequence without a certificate. */
+  /** Ignored without a certificate. */
   readonly tlsMode: TlsMode;
 }
 
@@ -31,7 +31,7 @@ export interface ListenerSetup {
 export interface Origin {
   readonly peer: { readonly remoteAddress: string | undefined };
   readonly certificate: ClientCertificate | null;
-  readonly connection: Pick<Connection, "drain" | "isKnown">;
+  readonly connection: Pick<Connection, "drain" | "isAuthenticated">;
 }
 
 interface Handler {
@@ -92,7 +92,7 @@ export class Listener {
     return `${host.includes(":") ? `[${host}]` : host}:${address.port}`;
   }
 
-  /** Takes no more requests, and cuts the connections that are left after the grace period. */
+  /** Stops accepting requests, and closes the connections that are left after the grace period. */
   async close(): Promise<void> {
     const closed = once(this.#server, "close");
     this.#server.close();

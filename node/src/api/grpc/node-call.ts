@@ -1,4 +1,4 @@
-/** A call as its method sees it: who calls, how long they wait, and the memory of its response. */
+/** A call as its method sees it: the caller, the deadline and the memory of its response. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
 import { ApiError, type Identity, type MemoryClient, type Service } from "../../service/index.ts";
 import type { Call, Client } from "../rpc/index.ts";
@@ -89,7 +89,7 @@ export class NodeCall implements Call {
       return gate.authenticateCertificate(certificate, this.peer);
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "TOKEN_EXPIRED")) throw error;
-      // Clients show a new one only when they connect again, and stay for as long as they can.
+      // Clients present a new certificate only when they reconnect, which they avoid.
       this.#origin.connection.drain();
       const detail = "kvcluster: the client's certificate has expired";
       throw new GrpcError(statusCodes.unavailable, detail);

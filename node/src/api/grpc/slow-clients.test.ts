@@ -111,10 +111,10 @@ test("events that wait for memory hold none: they are read again", async (t) => 
   while (waiting.callCount() === 0) await turn();
   const before = reads.callCount();
   watchBuffers.release(other);
-  const told = [];
-  while (told.length < keys.length) told.push(...((await call.next())?.events ?? []));
+  const received = [];
+  while (received.length < keys.length) received.push(...((await call.next())?.events ?? []));
   assert.deepEqual(
-    told.map(({ kv }) => `${Buffer.from(kv?.key ?? "")}`),
+    received.map(({ kv }) => `${Buffer.from(kv?.key ?? "")}`),
     keys,
   );
   assert.equal(reads.callCount() - before, keys.length);

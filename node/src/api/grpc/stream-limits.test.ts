@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import { frame, makeEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { MemoryBudget } from "../../service/index.ts";
-import { OpenStreams, STREAM_BYTES } from "./open-streams.ts";
+import { OpenStreams, STREAM_BYTES } from "./call-stream.ts";
 
 const token = "a".repeat(14_000);
 const check = {

@@ -39,7 +39,7 @@ test("a client over its rate gets 429 with Retry-After on every route", async ()
     assert.equal(response.headers.get("retry-after"), "1");
     const { code, retryable, detail } = await response.json();
     assert.deepEqual([code, retryable], ["LIMIT_REACHED", true]);
-    assert.equal(detail, "test may use 1 requests a second on each node");
+    assert.equal(detail, "test may use 1 requests per second on each node");
   }
   assert.equal(await status("/livez"), 200);
 });

@@ -208,7 +208,7 @@ export class Transactions {
     const sealed = await this.#seal(view, await view.compareValues(request));
     const entry = rewrite(sealed, { comparison: (one) => one, omits: isScan });
     const command = { type: "transaction", ...entry, ...this.#limits } as const;
-    const isNearQuota = !this.#ports.quotas.hasRoomFor(command);
+    const isNearQuota = !this.#ports.quotas.fitsWithoutReplacing(command);
     if (isNearQuota && !isCurrent) return { type: "catchUp" };
     const comparesValues = allComparisons(request).some(({ target }) => target === "value");
     if (!(isNearQuota || comparesValues)) {

@@ -170,7 +170,7 @@ test("changed policies count from the next request on", () => {
   clients.openWatch(identityOf("a"));
 });
 
-test("a flood of clients without limits leaves places for others", () => {
+test("a flood of clients without limits leaves request slots for others", () => {
   const { clients } = makeClients(1000);
   const fill = (identity: Identity): number => {
     for (let count = 0; ; count += 1) {

@@ -1,7 +1,7 @@
 /**
- * What each client uses of this node, within the limits that policies set. A client is an identity,
- * however many tokens and connections it has. Those without limits can use what is free, but no one
- * can take the last places for requests: a flood leaves room for others.
+ * Enforces the rate and concurrency limits that policies set for each client. A client is an
+ * identity, however many tokens and connections it has. Clients without limits can use what is
+ * free, but none can take the last request slots, so a flood can't lock others out.
  */
 import { setImmediate as nextTurn, setTimeout as wait } from "node:timers/promises";
 import {
@@ -15,31 +15,31 @@ import { ApiError, type ApiErrorExtras } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { LineLimit } from "./log-limit.ts";
 
-/** Clients in memory. Beyond it, those that have no requests and no watches are forgotten. */
+/** With this many clients in memory, those without requests and watches are evicted. */
 export const CLIENTS_MAX = 16_384;
-/** What a rate allows in this time can come at once. */
+/** The burst size is what the rate allows in this time. */
 const BURST_MS = 1000;
 /** A shorter wait isn't worth a rejection. */
 const WAIT_MS_MIN = 1;
 /**
- * Requests that a client can have in flight for each free place. One alone gets four fifths of all
- * places, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
+ * Requests that a client can have in flight for each free slot. One client alone gets four fifths
+ * of all slots, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
  */
-const REQUESTS_PER_FREE_PLACE = 4;
+const REQUESTS_PER_FREE_SLOT = 4;
 /**
- * Rejections that a client gets in a second. More of them wait, so a client that retries at once
+ * Rejections per second for one client. Further ones are delayed, so a client that retries at once
  * can't keep the node busy with rejecting it.
  */
 export const REJECTIONS_PER_SECOND = 25;
-/** Of all clients. More rejections are sent at once. */
+/** For all clients together. Further rejections are sent at once. */
 export const DELAYED_REJECTIONS_MAX = 1024;
 const LEASES_CHECK_MS = 1000;
-/** A few milliseconds' work: each look reads from the store. */
+/** A few milliseconds' work: each check reads from the store. */
 const LEASES_PER_TURN = 100;
 /** With fewer leases, a client is only checked at its limit. */
 const LEASES_CHECKED_MIN = 1024;
 const LINES_MAX = 10;
-/** Members take no longer answers of each other than 1 MiB. */
+/** Keeps the response to another member's query below its limit of 1 MiB. */
 const NAME_CHARS_MAX = 256;
 
 const noLimits: ClientLimits = {};
@@ -50,13 +50,13 @@ export interface ClientUsage {
   limits: ClientLimits;
   requests: number;
   watches: number;
-  /** Only of clients with a limit. Some may have ended. */
+  /** Tracked only if the client has a lease limit. Some may have expired. */
   readonly leases: Set<bigint>;
   /** Leases that are being created. */
   grants: number;
-  /** When it was last looked which leases have ended. */
+  /** When `leases` was last checked for expired leases. */
   leasesCheckedMs: number;
-  /** With so many, it's looked again: a limit may be higher than what fits into memory. */
+  /** The size that triggers the next check, because a limit may exceed what fits in memory. */
   leasesCheckedFrom: number;
   /**
    * When all requests so far would have been sent at the client's rate. It's all that has to be
@@ -67,14 +67,14 @@ export interface ClientUsage {
   bytesEndMs: number;
   /** The same for rejections. */
   rejectionsEndMs: number;
-  /** Since the client is known, as the next two. */
+  /** This and the next two count from when the client was first seen. */
   requestsServed: number;
   bytesServed: number;
   rejected: number;
 }
 
 export interface ClientsPorts {
-  /** Of all clients. */
+  /** For all clients together. */
   readonly requestsInFlightMax: number;
   /** Monotonic. */
   readonly nowMs: () => number;
@@ -116,8 +116,8 @@ export class Clients {
   }
 
   /**
-   * Lets a request in. What is rejected doesn't count.
-   * @returns what to call `leave` with when it is answered
+   * Admits a request. A rejected request doesn't count against the limits.
+   * @returns the value to pass to `leave` when the response is sent
    * @throws ApiError LIMIT_REACHED, OVERLOADED
    */
   enter(identity: Identity): ClientUsage {
@@ -152,7 +152,7 @@ export class Clients {
   }
 
   /**
-   * Lets in one of many requests on a stream. To reject it would end the others, so it waits until
+   * Admits one of many requests on a stream. A rejection would end the others, so it waits until
    * its client may send it, for a second at most.
    */
   async pace(identity: Identity, bytes: number): Promise<void> {
@@ -168,7 +168,7 @@ export class Clients {
     if (waitMs >= WAIT_MS_MIN) await wait(waitMs);
   }
 
-  /** @returns what to call when it's closed. @throws ApiError LIMIT_REACHED */
+  /** Admits a watch. @returns a function to call when it closes @throws ApiError LIMIT_REACHED */
   openWatch(identity: Identity): () => void {
     const client = this.#find(identity);
     const { watches } = client.limits;
@@ -234,10 +234,10 @@ export class Clients {
     client.bytesEndMs = endAfter(client.bytesEndMs, this.#ports.nowMs(), bytes / bytesPerSecond);
   }
 
-  /** @throws ApiError OVERLOADED when others need the places that are left */
+  /** @throws ApiError OVERLOADED if the remaining slots are kept for other clients */
   #checkShare({ requests }: ClientUsage): void {
     const { requestsInFlightMax } = this.#ports;
-    if (requests < REQUESTS_PER_FREE_PLACE * (requestsInFlightMax - this.#requests)) return;
+    if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
     const own = `this client has ${requests} of ${this.#requests} requests in flight`;
     const why = `limits.requestsInFlightMax is ${requestsInFlightMax}, and the rest is for others`;
     throw new ApiError("OVERLOADED", `${own}; ${why}`);
@@ -250,16 +250,16 @@ export class Clients {
     const suppressed = this.#lines.admit(this.#ports.nowMs());
     if (suppressed !== null) {
       const about = { limit: name, subject, issuer, suppressed };
-      this.#ports.log.info(about, "a client is at its limit");
+      this.#ports.log.info(about, "a client has reached its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
-    // These requests are in flight already. Delayed, they'd take the places of the client's others.
+    // These requests are in flight already. Delayed, they'd take the slots of the client's others.
     const delay = name === "watches" || name === "leases" ? {} : this.#delayRejection(client);
     const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
     return new ApiError("LIMIT_REACHED", detail, extras);
   }
 
-  /** By a second at most, which takes nothing from the client's rate: it can save up that much. */
+  /** The delay is at most a second. The client's burst makes up for that time. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
     const endMs = endAfter(client.rejectionsEndMs, nowMs, 1 / REJECTIONS_PER_SECOND);
@@ -293,7 +293,7 @@ export class Clients {
     return client;
   }
 
-  /** Those that wait for their rate, or have leases, go last: nobody would know of it any more. */
+  /** Clients that are rate-limited or have leases are evicted last, because that resets them. */
   #forget(): void {
     const nowMs = this.#ports.nowMs();
     for (const keepsLimited of [true, false]) {
@@ -330,9 +330,9 @@ function endAfter(endMs: number, nowMs: number, seconds: number): number {
 }
 
 const limitWords: Readonly<Record<ClientLimitName, string>> = {
-  requestsPerSecond: "requests a second",
-  bytesPerSecond: "bytes a second",
-  requestsInFlight: "requests at a time",
+  requestsPerSecond: "requests per second",
+  bytesPerSecond: "bytes per second",
+  requestsInFlight: "concurrent requests",
   watches: "watches",
   leases: "leases created",
 };

@@ -3,7 +3,7 @@
  * can't fill the disk.
  */
 
-/** The log, as pino gives it. */
+/** The part of pino's logger that the APIs use. */
 export interface ApiLog {
   isLevelEnabled(level: string): boolean;
   debug(fields: object, message: string): void;
@@ -18,12 +18,12 @@ export class LineLimit {
   #lines = 0;
   #suppressed = 0;
 
-  /** @param linesMax lines a second */
+  /** @param linesMax lines per second */
   constructor(linesMax: number) {
     this.#linesMax = linesMax;
   }
 
-  /** How many lines were left out since the last one; null: leave this one out, too. */
+  /** Returns how many lines were suppressed since the last one, or null to suppress this one. */
   admit(nowMs: number): number | null {
     if (nowMs - this.#windowStartMs >= WINDOW_MS || nowMs < this.#windowStartMs) {
       this.#windowStartMs = nowMs;
@@ -43,7 +43,7 @@ export class LineLimit {
 /** Each one has a stack trace. */
 const ERROR_LINES_MAX = 10;
 
-/** The same log, with a limited rate of error lines. */
+/** Wraps a log so that it writes at most ten error lines per second. */
 export function limitErrorLines(log: ApiLog): ApiLog {
   const limit = new LineLimit(ERROR_LINES_MAX);
   return {

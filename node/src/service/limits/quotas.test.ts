@@ -43,7 +43,7 @@ function exceeded(detail: RegExp) {
     error instanceof ApiError && error.code === "QUOTA_EXCEEDED" && detail.test(error.message);
 }
 
-test("a write that needs more room than there is gets the stats", async () => {
+test("a write that exceeds a quota is rejected with the usage", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "12" }, [{ keys: 1, bytes: 5 }]);
   quotas.follow([{ prefix: "a/", keys: 2, bytes: 12 }]);
   const stats = /^the prefix "a\/" has 5 of 12 bytes, and this write adds 8$/;
@@ -56,7 +56,7 @@ test("a write that needs more room than there is gets the stats", async () => {
   await assert.rejects(hold(batch), exceeded(/has 1 of 2 keys, and this write adds 2$/));
 });
 
-test("whatever makes room or needs none is let through, above the quota, too", async () => {
+test("a write that frees space or needs none is allowed, even above the quota", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "12", "a/2": "3" }, [{ keys: 2, bytes: 9 }]);
   quotas.follow([{ prefix: "a/", keys: 1, bytes: 3 }]);
   await hold({ type: "delete", key: bytes("a/1"), condition: { type: "none" } });
@@ -75,12 +75,12 @@ test("writes in flight count until they are in the usage, or have failed", async
   const { quotas, hold } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 1 }]);
   const release = await hold(lone("a", ""));
-  await assert.rejects(hold(lone("b", "")), exceeded(/^the store has no room beside writes in fl/));
+  await assert.rejects(hold(lone("b", "")), exceeded(/^the store has no quota left because of wr/));
   release();
   await hold(lone("b", ""));
 });
 
-test("what a write deletes makes no room before it's applied", async () => {
+test("what a write deletes frees no space before it's applied", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "", "a/2": "" }, [{ keys: 2, bytes: 6 }]);
   quotas.follow([{ prefix: "a/", keys: 2 }]);
   const deletes = ["a/1", "a/2"].map((key) => ({ type: "delete", key: bytes(key) }) as const);

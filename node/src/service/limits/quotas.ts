@@ -1,7 +1,7 @@
 /**
- * Quotas of prefixes: how much may be stored there, whoever writes it. A write that would exceed
- * one is rejected before it's proposed. Whatever makes room is let through, so a quota clears by
- * itself.
+ * Quotas limit how much all clients together may store under a prefix. A write that would exceed
+ * one is rejected before it's proposed. Writes that free space are always allowed, so a quota
+ * clears by itself.
  *
  * A node knows exactly what it has applied and what its own clients are writing. It doesn't know
  * what others write through other nodes at the same time, so these can exceed a quota together by
@@ -27,7 +27,7 @@ interface Amount {
 interface Rule {
   readonly quota: Quota;
   readonly prefix: Uint8Array;
-  /** Of writes that were let through and aren't in the usage yet. */
+  /** Reserved for writes that were admitted but aren't in the usage yet. */
   readonly held: { keys: number; bytes: number };
 }
 
@@ -39,7 +39,7 @@ const noOperations: readonly Operation[] = [];
 
 function released(): void {}
 
-/** A command. A transaction can name the keys that it's expected to delete, which make room. */
+/** A command. A transaction can name the keys that it's expected to delete, which frees space. */
 export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };
 
 function operationsOf(command: Proposal): readonly Operation[] {
@@ -65,7 +65,7 @@ function storedBy(operation: Operation): Amount {
     : none;
 }
 
-/** What a write may add. Less than nothing always fits. */
+/** Whether a write stays within a quota. A write that adds nothing always does. */
 function fits(growth: number, used: number, quota: number | undefined): boolean {
   return quota === undefined || growth <= 0 || used + growth <= quota;
 }
@@ -78,7 +78,7 @@ export class Quotas {
     this.#meter = meter;
   }
 
-  /** These are in force from now on. */
+  /** Replaces the quotas. */
   follow(quotas: readonly Quota[]): void {
     const encoder = new TextEncoder();
     this.#rules = quotas.map((quota) => ({
@@ -91,30 +91,30 @@ export class Quotas {
     return this.#rules.length === 0;
   }
 
-  /** With what is used of each. */
+  /** The quotas with their current usage. */
   get inForce(): readonly QuotaInForce[] {
     return this.#rules.map(({ quota }, at) => ({ ...quota, used: this.#usageAt(at) }));
   }
 
   /** Whether a command fits even if all its puts take effect and replace nothing. */
-  hasRoomFor(command: Command): boolean {
+  fitsWithoutReplacing(command: Command): boolean {
     if (this.isEmpty) return true;
     const operations = operationsOf(command);
     return this.#rules.every((rule, at) => {
       const own = operations.filter(({ key }) => isUnder(rule.prefix, key));
-      return this.#hasRoom(sum(own.map(storedBy)), { rule, at });
+      return this.#hasQuota(sum(own.map(storedBy)), { rule, at });
     });
   }
 
-  #hasRoom(growth: Amount, { rule, at }: { readonly rule: Rule; readonly at: number }): boolean {
+  #hasQuota(growth: Amount, { rule, at }: { readonly rule: Rule; readonly at: number }): boolean {
     const { quota, held } = rule;
     const used = sum([this.#usageAt(at), held]);
     return fits(growth.keys, used.keys, quota.keys) && fits(growth.bytes, used.bytes, quota.bytes);
   }
 
   /**
-   * Makes room for what a command stores.
-   * @returns what to call once it was applied, or has failed
+   * Reserves quota for what a command stores.
+   * @returns a function to call once the command has been applied or has failed
    * @throws ApiError QUOTA_EXCEEDED
    */
   async hold(reader: Reader, command: Proposal): Promise<() => void> {
@@ -142,14 +142,14 @@ export class Quotas {
     { rule, at }: { readonly rule: Rule; readonly at: number },
   ): Promise<() => void> {
     const { quota, held } = rule;
-    const hasRoom = (growth: Amount): boolean => this.#hasRoom(growth, { rule, at });
+    const hasQuota = (growth: Amount): boolean => this.#hasQuota(growth, { rule, at });
     let growth = sum(operations.map(storedBy));
-    if (!hasRoom(growth)) {
+    if (!hasQuota(growth)) {
       // Most of it may replace what is there.
       growth = await this.#growthOf(reader, operations);
-      if (!hasRoom(growth)) throw exceeded(quota, this.#usageAt(at), growth);
+      if (!hasQuota(growth)) throw exceeded(quota, this.#usageAt(at), growth);
     }
-    // What it deletes makes room once it's applied. It may still fail.
+    // What it deletes frees space once it's applied. It may still fail.
     const keys = Math.max(0, growth.keys);
     const bytes = Math.max(0, growth.bytes);
     held.keys += keys;
@@ -190,6 +190,6 @@ function exceeded(quota: Quota, used: Amount, growth: Amount): ApiError {
   });
   const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
   // Others may be writing the rest at this moment.
-  const stats = described.length === 0 ? "no room beside writes in flight" : described.join("; ");
-  return new ApiError("QUOTA_EXCEEDED", `${name} has ${stats}`);
+  const usage = described.join("; ") || "no quota left because of writes in flight";
+  return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
 }

@@ -1,64 +1,78 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QUEUE_MS_MAX, Scheduler } from "./scheduler.ts";
+import { QUEUE_GUARANTEED_MS, QUEUE_MS_MAX, Scheduler, TIME_SLICE_MS } from "./scheduler.ts";
 
-test("reads that wait for the disk leave most of each turn to other work", async () => {
-  let nowMs = 0;
-  let turn = 0;
+/** A scheduler on a simulated clock. `work` takes time and returns the event loop's iteration. */
+function setUp() {
+  const clock = { nowMs: 0, iteration: 0 };
   const count = (): void => {
-    turn += 1;
-    if (turn < 10) setImmediate(count);
+    clock.iteration += 1;
+    if (clock.iteration < 100) setImmediate(count);
   };
   setImmediate(count);
-  const turns = new Scheduler(() => nowMs).reads;
-  const read = (ms: number) => (): number => {
-    nowMs += ms;
-    return turn;
+  const work = (ms: number): number => {
+    clock.nowMs += ms;
+    return clock.iteration;
   };
-  const slow = Promise.all([1, 2, 3].map(() => turns.run(read(QUEUE_MS_MAX))));
-  const failed = turns.run(() => assert.fail("damaged"));
-  const quick = Promise.all([1, 2, 3].map(() => turns.run(read(1))));
+  return { scheduler: new Scheduler(() => clock.nowMs), clock, work };
+}
+
+test("reads that wait for the disk let the event loop continue between them", async () => {
+  const { scheduler, work } = setUp();
+  const { reads } = scheduler;
+  const slow = Promise.all([1, 2, 3].map(() => reads.run(() => work(QUEUE_MS_MAX))));
+  const failed = reads.run(() => assert.fail("damaged"));
+  const quick = Promise.all([1, 2, 3].map(() => reads.run(() => work(1))));
   const ended = assert.rejects(failed, /damaged/);
-  assert.equal(new Set(await slow).size, 3, "one in each turn");
+  assert.equal(new Set(await slow).size, 3, "one in each iteration");
   assert.equal(new Set(await quick).size, 1, "together");
   await ended;
 });
 
-test("work on many items takes as many turns as it needs, one item at least in each", async () => {
-  let nowMs = 0;
-  let turn = 0;
-  const count = (): void => {
-    turn += 1;
-    if (turn < 10) setImmediate(count);
-  };
-  setImmediate(count);
-  const turns = new Scheduler(() => nowMs).reads;
-  const tookMs = [1, 2, QUEUE_MS_MAX, 2 * QUEUE_MS_MAX, 1, 1];
-  const done = await turns.map(tookMs, (ms, place) => {
-    nowMs += ms;
-    return { place, turn };
-  });
-  const [first = 0] = done.map((one) => one.turn);
+test("work on many items takes several slices, with at least one item in each", async () => {
+  const { scheduler, work } = setUp();
+  const { reads } = scheduler;
+  const iterations = await reads.map([1, 2, QUEUE_MS_MAX, 2 * QUEUE_MS_MAX, 1, 1], work);
+  const [first = 0] = iterations;
   assert.deepEqual(
-    done.map((one) => [one.place, one.turn - first]),
-    [0, 0, 0, 1, 2, 2].map((later, place) => [place, later]),
+    iterations.map((iteration) => iteration - first),
+    [0, 0, 0, 1, 2, 2],
   );
-  assert.deepEqual(await turns.map([], assert.fail), []);
+  assert.deepEqual(await reads.map([7, 8], (_, index) => index), [0, 1]);
+  assert.deepEqual(await reads.map([], assert.fail), []);
   await assert.rejects(
-    turns.map([1], () => assert.fail("damaged")),
+    reads.map([1], () => assert.fail("damaged")),
     /damaged/,
   );
 });
 
-test("a read doesn't wait until large batches are done, nor a whole turn for each", async () => {
-  let nowMs = 0;
-  const turns = new Scheduler(() => nowMs).reads;
-  const work = (ms: number): void => {
-    nowMs += ms;
-  };
+test("a read waits for one step of each large batch", async () => {
+  const { scheduler, clock, work } = setUp();
   const items = Array.from({ length: 2 * QUEUE_MS_MAX }, () => 1);
-  const batches = [1, 2, 3].map(() => turns.map(items, work));
-  assert.equal(await turns.run(() => nowMs), 3);
+  const batches = [1, 2, 3].map(() => scheduler.reads.map(items, work));
+  assert.equal(await scheduler.reads.run(() => clock.nowMs), 3);
   await Promise.all(batches);
-  assert.equal(nowMs, 3 * items.length);
+  assert.equal(clock.nowMs, 3 * items.length);
+});
+
+test("busy queues share one time slice equally", async () => {
+  const { scheduler, work } = setUp();
+  const { reads, sends, bodies, streamRequests, frames } = scheduler;
+  const queues = [reads, sends, bodies, streamRequests, frames];
+  const flood = (queue: typeof reads) =>
+    Promise.all(Array.from({ length: 40 }, () => queue.run(() => work(1))));
+  const iterations = await Promise.all(queues.map(flood));
+  const first = iterations[0]?.[0] ?? 0;
+  const msIn = (later: number) =>
+    iterations.map((ofQueue) => ofQueue.filter((one) => one === first + later).length);
+  const [max, guaranteed] = [QUEUE_MS_MAX, QUEUE_GUARANTEED_MS];
+  assert.deepEqual(msIn(0), [max, max, guaranteed, guaranteed, guaranteed]);
+  assert.deepEqual(msIn(1), Array(queues.length).fill(TIME_SLICE_MS / queues.length));
+});
+
+test("a task that overruns the slice leaves other queues their guaranteed time", async () => {
+  const { scheduler, work } = setUp();
+  const slow = [1, 2, 3].map(() => scheduler.reads.run(() => work(10 * TIME_SLICE_MS)));
+  const quick = [1, 2, 3].map(() => scheduler.sends.run(() => work(QUEUE_GUARANTEED_MS)));
+  assert.deepEqual(await Promise.all(quick), await Promise.all(slow));
 });

@@ -26,16 +26,16 @@ export interface Ended {
 }
 
 /** One call: messages go in and come out until it ends. */
-export class TestCall<Request, Answer> {
+export class TestCall<Request, Response> {
   readonly #stream: ClientHttp2Stream;
-  readonly #codecs: readonly [Codec<Request>, Codec<Answer>];
-  readonly #responses: AsyncIterator<Answer>;
+  readonly #codecs: readonly [Codec<Request>, Codec<Response>];
+  readonly #responses: AsyncIterator<Response>;
   readonly ended: Promise<Ended>;
 
-  constructor(stream: ClientHttp2Stream, codecs: readonly [Codec<Request>, Codec<Answer>]) {
+  constructor(stream: ClientHttp2Stream, codecs: readonly [Codec<Request>, Codec<Response>]) {
     this.#stream = stream;
     this.#codecs = codecs;
-    // Thrown to whoever reads the responses.
+    // Thrown to the reader of the responses.
     stream.on("error", () => undefined);
     this.ended = new Promise((resolve) => {
       let found: Record<string, unknown> = {};
@@ -67,7 +67,7 @@ export class TestCall<Request, Answer> {
   }
 
   /** null: there's none any more. */
-  async next(): Promise<Answer | null> {
+  async next(): Promise<Response | null> {
     const { done, value } = await this.#responses.next();
     return done ? null : value;
   }
@@ -76,7 +76,7 @@ export class TestCall<Request, Answer> {
     this.#stream.close();
   }
 
-  async *#read(): AsyncGenerator<Answer> {
+  async *#read(): AsyncGenerator<Response> {
     const reader = new MessageReader(2 ** 30);
     for await (const piece of this.#stream as AsyncIterable<Buffer>) {
       reader.append(piece);
@@ -95,18 +95,18 @@ export interface TestEtcd extends AsyncDisposable {
   readonly node: MemoryNode;
   readonly service: Service;
   /** @param grants everything by default; null: no token */
-  call<Request, Answer>(
+  call<Request, Response>(
     method: string,
-    codecs: readonly [Codec<Request>, Codec<Answer>],
+    codecs: readonly [Codec<Request>, Codec<Response>],
     grants?: readonly Grant[] | null,
-  ): TestCall<Request, Answer>;
+  ): TestCall<Request, Response>;
   /** Another client, which can lose its connection. */
   connect(options?: { readonly needsLeader: boolean }): {
     readonly call: TestEtcd["call"];
     disconnect(): void;
   };
   /** One request, one response. @throws Error with status and text */
-  ask<Request, Answer>(call: TestCall<Request, Answer>, request: Request): Promise<Answer>;
+  ask<Request, Response>(call: TestCall<Request, Response>, request: Request): Promise<Response>;
 }
 
 type Api = Awaited<ReturnType<typeof makeApi>>;

@@ -136,7 +136,7 @@ test("floods on many connections leave time to heartbeats and to quiet clients",
     clients.push(await RawClient.connect({ frameQueue }));
   }
   const [quiet, ...floods] = clients;
-  Object.assign(floods.at(-1)?.connection ?? {}, { isKnown: true });
+  Object.assign(floods.at(-1)?.connection ?? {}, { isAuthenticated: true });
   const flood = onStreams(STREAMS_MAX, (id) => [frames.request(id)]);
   for (const { connection } of floods) connection.receive(flood);
   quiet?.connection.receive(frames.request(1));

@@ -44,7 +44,7 @@ export const STREAMS_MAX = 1000;
 export const HANDLERS_MAX: number = 2 * STREAMS_MAX;
 /**
  * Allowance for frames that lead to no response: resets, pings, settings, empty and invalid frames.
- * Time and answers restore it, because gRPC's clients ping after answers to measure the line.
+ * Time and responses restore it, because gRPC clients ping after responses to estimate bandwidth.
  */
 export const WASTED_FRAMES_MAX: number = 2 * STREAMS_MAX;
 const WASTED_FRAMES_PER_SECOND = 100;
@@ -84,7 +84,7 @@ type Phase = "preface" | "settings" | "open" | "draining" | "ended";
 
 export class Connection {
   /** Its client has shown who it is, so it isn't cut off when many others flood the server. */
-  isKnown = false;
+  isAuthenticated = false;
   readonly #wire: Wire;
   readonly #setup: ConnectionSetup;
   readonly #frames = new FrameReader();
@@ -197,7 +197,7 @@ export class Connection {
         this.#take(frame);
         this.#sender.checkBacklog();
       }
-      if (!frameQueue.wait(this.#resume, this.isKnown))
+      if (!frameQueue.wait(this.#resume, this.isAuthenticated))
         throw overloaded("too many connections send many frames");
       this.#wire.pause();
       return false;
@@ -241,9 +241,9 @@ export class Connection {
     const { streamId, endsStream, fields } = block;
     const known = this.#streams.get(streamId);
     if (known !== undefined) {
-      const fault = known.receive(noBytes, 0, areTrailers(block));
-      if (fault !== null || !areTrailers(block))
-        this.#reset(streamId, fault ?? errorCodes.protocol);
+      const errorCode = known.receive(noBytes, 0, areTrailers(block));
+      if (errorCode !== null || !areTrailers(block))
+        this.#reset(streamId, errorCode ?? errorCodes.protocol);
       return;
     }
     if (streamId % 2 === 0 || streamId <= this.#lastStreamId) {
@@ -266,8 +266,8 @@ export class Connection {
       this.#reset(streamId, errorCodes.refusedStream);
       return;
     }
-    const fault = endsStream ? stream.receive(noBytes, 0, true) : null;
-    if (fault !== null) this.#reset(streamId, fault);
+    const errorCode = endsStream ? stream.receive(noBytes, 0, true) : null;
+    if (errorCode !== null) this.#reset(streamId, errorCode);
   }
 
   #takeData(frame: Frame): void {
@@ -282,8 +282,10 @@ export class Connection {
     }
     const stream = this.#find(streamId);
     if (stream === null && this.#phase === "draining") return;
-    const fault = stream ? stream.receive(piece, payload.length, isLast) : errorCodes.streamClosed;
-    if (fault !== null) this.#reset(streamId, fault);
+    const errorCode = stream
+      ? stream.receive(piece, payload.length, isLast)
+      : errorCodes.streamClosed;
+    if (errorCode !== null) this.#reset(streamId, errorCode);
   }
 
   #takeWindowUpdate({ streamId, payload }: Frame): void {

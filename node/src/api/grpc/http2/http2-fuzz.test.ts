@@ -1,6 +1,6 @@
 /**
  * Random frames, some of them damaged, against handlers that response at random moments. The server
- * must never throw, overrun a window, mix up answers, or keep a stream after its connection.
+ * must never throw, overrun a window, mix up responses, or keep a stream after its connection.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -82,9 +82,9 @@ async function checkResponses(below: Below): Promise<void> {
     const id = 2 * at + 1;
     const body = bodyOf(client, id);
     assert.equal(body.length, written);
-    assert.ok(body.every((byte, place) => byte === place % 251));
+    assert.ok(body.every((byte, index) => byte === index % 251));
     const own = client.received.filter(({ streamId }) => streamId === id);
-    const ends = own.flatMap(({ flags }, place) => (flags & frameFlags.endStream ? place : []));
+    const ends = own.flatMap(({ flags }, index) => (flags & frameFlags.endStream ? index : []));
     assert.deepEqual([own[0]?.type, ends], [frameTypes.headers, isEnded ? [own.length - 1] : []]);
   }
 }
@@ -117,7 +117,7 @@ async function checkDamage(below: Below): Promise<void> {
 
 for (const [name, check, runs] of [
   [
-    "answers arrive whole and within the windows, in any interleaving",
+    "responses arrive whole and within the windows, in any interleaving",
     checkResponses,
     RUNS_MIN / 10,
   ],

@@ -22,13 +22,13 @@ const symbols = Uint8Array.from(
 );
 /** By length: code words of at most this length, filled up to 30 bits, are below this number. */
 const limits = new Int32Array(BITS_MAX + 1);
-/** By length: a code word plus this number is its place in `symbols`. */
+/** By length: a code word plus this number is its index in `symbols`. */
 const offsets = new Int32Array(BITS_MAX + 1);
-for (let [bits, code, place] = [1, 0, 0]; bits <= BITS_MAX; bits += 1) {
+for (let [bits, code, index] = [1, 0, 0]; bits <= BITS_MAX; bits += 1) {
   const count = lengths.filter((length) => length === bits).length;
-  offsets[bits] = place - code;
+  offsets[bits] = index - code;
   limits[bits] = (code + count) << (BITS_MAX - bits);
-  [code, place] = [2 * (code + count), place + count];
+  [code, index] = [2 * (code + count), index + count];
 }
 
 /** Returns the 30 bits from a position on. Past the end they're ones, like the padding. */

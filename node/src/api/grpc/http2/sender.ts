@@ -1,8 +1,8 @@
 /**
  * Writes the frames of one connection. Everything that becomes ready together goes out in one
- * write, which is where this server saves most of its time. Streams take turns frame by frame, so a
- * long response doesn't delay the others. While the socket is full, answers stay with their
- * streams.
+ * write, which is where this server saves most of its time. Streams are served round-robin, by
+ * frame, so a long response doesn't delay the others. While the socket is full, responses stay with
+ * their streams.
  */
 import {
   DEFAULT_WINDOW_BYTES,
@@ -94,9 +94,9 @@ export class Sender {
   /** Its first `#controlBytes` are frames. */
   #control: Buffer = noBytes;
   #controlBytes = 0;
-  /** Answers that can send a frame now, in the order of their turns. */
+  /** Responses that can send a frame now, in round-robin order. */
   readonly #ready = new Set<Response>();
-  /** Answers that wait only for the connection's window. */
+  /** Responses that wait only for the connection's window. */
   readonly #starved = new Set<Response>();
   #windowBytes = DEFAULT_WINDOW_BYTES;
   #isFull = false;
@@ -184,17 +184,17 @@ export class Sender {
     for (const response of this.#starved) {
       if (at >= WRITE_BYTES || this.#windowBytes === 0) break;
       this.#starved.delete(response);
-      at = this.#takeTurn(response, at);
+      at = this.#sendNext(response, at);
     }
     for (const response of this.#ready) {
       if (at >= WRITE_BYTES) break;
       this.#ready.delete(response);
-      at = this.#takeTurn(response, at);
+      at = this.#sendNext(response, at);
     }
     return at === 0 ? null : ownCopy(scratch.subarray(0, at));
   }
 
-  #takeTurn(response: Response, start: number): number {
+  #sendNext(response: Response, start: number): number {
     const { streamId, headers, trailers } = response;
     let at = start;
     if (headers !== null) at = writeBlock(at, headers, { streamId, flags: 0 });

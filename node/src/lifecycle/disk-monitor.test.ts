@@ -1,9 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Command, encodeCommand } from "../kv/index.ts";
+import { type Command, encodeCommand, toRevision } from "../kv/index.ts";
 import { type Entry, toLogIndex, toNodeId, toTerm } from "../raft/index.ts";
 import { type PeerMessage, ReplicaError, type TransportHandlers } from "../replica/index.ts";
-import { GuardedTransport } from "./guarded-transport.ts";
+import { diskShares, freeBytesFor, GuardedTransport, reserveBytes } from "./disk-monitor.ts";
+
+const MIB = 1024 ** 2;
+const GIB = 1024 ** 3;
+
+function shares(volumeBytes: number, logBytes = 0, historyBytes = 0): readonly number[] {
+  const log = { segmentBytes: 16 * MIB, bytesMax: logBytes };
+  const compaction = { historyBytesMax: historyBytes };
+  const settings = { log, compaction } as never;
+  const { logBytesMax, historyBytesMax } = diskShares(settings, volumeBytes);
+  return [logBytesMax, historyBytesMax];
+}
+
+test("log and history get a tenth of the volume each, within bounds, unless they are set", () => {
+  assert.deepEqual(shares(10 * GIB), [GIB, GIB]);
+  assert.deepEqual(shares(1000 * GIB), [4 * GIB, 100 * GIB]);
+  assert.deepEqual(shares(100 * MIB), [32 * MIB, 16 * MIB]);
+  assert.deepEqual(shares(10 * GIB, 5 * MIB, 7 * MIB), [5 * MIB, 7 * MIB]);
+});
 
 const PEER = toNodeId(2);
 const term = toTerm(3);
@@ -84,4 +102,26 @@ test("a follower takes entries until half of its reserve is used, and heartbeats
     node.get(append([]));
     assert.equal(node.received.length, takesEntries ? 2 : 1);
   }
+});
+
+test("the reserve grows with the volume up to 1 GiB, unless there is none", () => {
+  assert.equal(reserveBytes(64 * MIB, GIB), 64 * MIB);
+  assert.equal(reserveBytes(64 * MIB, 10 * GIB), GIB / 2);
+  assert.equal(reserveBytes(64 * MIB, 1000 * GIB), GIB);
+  assert.equal(reserveBytes(5 * GIB, 1000 * GIB), 5 * GIB);
+  assert.equal(reserveBytes(0, 1000 * GIB), 0);
+});
+
+test("on a disk that fills up puts are rejected first, then deletes, never a compaction", () => {
+  const put = { type: "put", key, value: key } as const;
+  const remove = { type: "delete", key } as const;
+  const commands: readonly [Command, number][] = [
+    [{ ...put, condition }, 100],
+    [{ type: "batch", operations: [remove, put] }, 100],
+    [{ type: "batch", operations: [remove] }, 25],
+    [{ ...remove, condition }, 25],
+    [{ type: "deleteRange", start: key, end: key, keysMax: 1 }, 25],
+    [{ type: "compact", revision: toRevision(1) }, 0],
+  ];
+  for (const [command, bytes] of commands) assert.equal(freeBytesFor(command, 100), bytes);
 });

@@ -1,0 +1,314 @@
+/**
+ * Monitors the free disk space and keeps a node from filling its disk. Below the reserve, writes
+ * that store data are rejected with a clear error, while reads and deletes continue. Deletes need a
+ * little disk too: they are rejected when only a quarter of the reserve is left, which remains for
+ * compaction and for merging files. So an operator can free space before a failed write ends the
+ * process.
+ */
+import { statfs } from "node:fs/promises";
+import type { Config } from "../config/index.ts";
+import { allPuts, type Command, type CommandResult, decodeCommand } from "../kv/index.ts";
+import type { LogIndex, Member, NodeId } from "../raft/index.ts";
+import {
+  type AdminRequest,
+  type LeaseQuery,
+  type PeerMessage,
+  ReplicaError,
+  type ReplicaService,
+  type ReplicaStatus,
+  type Runtime,
+  type StateReader,
+  type StorageStats,
+  type Transport,
+  type TransportHandlers,
+} from "../replica/index.ts";
+import { allowanceOf } from "./disk-allowances.ts";
+
+/** Clients can write a good part of the reserve within a second. */
+const CHECK_MS = 250;
+const GIBIBYTE = 1024 ** 3;
+/** The part of the reserve that deletes leave. */
+const DELETE_DIVISOR = 4;
+/** The part of the reserve that entries of other nodes leave. */
+const ENTRIES_DIVISOR = 2;
+/** Each client's allowance applies when less than this multiple of the reserve is free. */
+const ALLOWANCE_RESERVES = 2;
+
+/** The reserve: as configured, but also a twentieth of the volume up to 1 GiB. 0 stays 0. */
+export function reserveBytes(freeBytesMin: number, sizeBytes: number): number {
+  return freeBytesMin === 0
+    ? 0
+    : Math.max(freeBytesMin, Math.min(GIBIBYTE, Math.floor(sizeBytes / 20)));
+}
+
+/** The last part of the reserve, which remains when nothing else may be written. */
+export function lastReserveBytes(freeBytesMin: number, sizeBytes: number): number {
+  return reserveBytes(freeBytesMin, sizeBytes) / DELETE_DIVISOR;
+}
+
+/** Free bytes that a command needs, given the reserve. */
+export function freeBytesFor(command: Command, reserve: number): number {
+  switch (command.type) {
+    case "put":
+    case "grantLease":
+      return reserve;
+    case "batch":
+      return command.operations.some(({ type }) => type === "put")
+        ? reserve
+        : reserve / DELETE_DIVISOR;
+    case "transaction":
+      return allPuts(command).length > 0 ? reserve : reserve / DELETE_DIVISOR;
+    case "idempotent":
+      return freeBytesFor(command.command, reserve);
+    case "delete":
+    case "deleteRange":
+    case "revokeLease":
+      return reserve / DELETE_DIVISOR;
+    default:
+      return 0;
+  }
+}
+
+/**
+ * Log and history get a tenth each. RocksDB's files can need three times the size of what is
+ * stored.
+ */
+const VOLUME_DIVISOR = 10;
+/** Followers that lag further behind get a snapshot, which is faster than a longer log. */
+const LOG_BYTES_MAX = 4 * 1024 ** 3;
+const HISTORY_BYTES_MIN = 16 * 1024 ** 2;
+
+export interface DiskShares {
+  readonly logBytesMax: number;
+  readonly historyBytesMax: number;
+}
+
+/**
+ * Returns the size limits of the log and the history.
+ * @param volumeBytes size of the file system with the data directory
+ */
+export function diskShares(
+  { log, compaction }: Pick<Config, "log" | "compaction">,
+  volumeBytes: number,
+): DiskShares {
+  const share = Math.floor(volumeBytes / VOLUME_DIVISOR);
+  // The log grows by segments and always keeps the one that it writes to.
+  const logBytes = Math.max(2 * log.segmentBytes, Math.min(LOG_BYTES_MAX, share));
+  const historyBytes = Math.max(HISTORY_BYTES_MIN, share);
+  return {
+    logBytesMax: log.bytesMax === 0 ? logBytes : log.bytesMax,
+    historyBytesMax: compaction.historyBytesMax === 0 ? historyBytes : compaction.historyBytesMax,
+  };
+}
+
+/**
+ * The write buffer of a node with this reserve of disk space. A flush writes the buffer once more
+ * before it frees anything, and must fit into the part of the reserve that deletes leave.
+ * @param reserveBytes 0: there is no reserve
+ */
+export function writeBufferWithin(wantedBytes: number, reserveBytes: number): number {
+  return reserveBytes === 0 ? wantedBytes : Math.min(wantedBytes, reserveBytes / 4);
+}
+
+export interface DiskMonitorOptions {
+  readonly path: string;
+  /** 0: no reserve. */
+  readonly freeBytesMin: number;
+  readonly runtime: Pick<Runtime, "every">;
+  /** Called when the free space falls below the reserve, and when it recovers. */
+  readonly onChange: (isLow: boolean, freeBytes: number) => void;
+  /** Called when the free space can't be read. */
+  readonly onError: (error: unknown) => void;
+}
+
+/** The file system of the data directory, at the last check. */
+export interface DiskSpace {
+  readonly freeBytes: number;
+  readonly sizeBytes: number;
+}
+
+export class DiskMonitor {
+  readonly #options: DiskMonitorOptions;
+  readonly #stop: () => void;
+  #isLow = false;
+  #space: DiskSpace | null = null;
+
+  constructor(options: DiskMonitorOptions) {
+    this.#options = options;
+    this.#stop = this.#start();
+  }
+
+  /** Returns an OVERLOADED error if too little space is free for `command`, otherwise null. */
+  rejection(command: Command): ReplicaError | null {
+    if (!this.#isLow || this.#space === null) return null;
+    const { path, freeBytesMin } = this.#options;
+    const { freeBytes, sizeBytes } = this.#space;
+    const wantedBytes = freeBytesFor(command, reserveBytes(freeBytesMin, sizeBytes));
+    if (freeBytes >= wantedBytes) return null;
+    return new ReplicaError(
+      "OVERLOADED",
+      `disk almost full: ${path} has ${freeBytes} bytes free, ${wantedBytes} are kept in ` +
+        "reserve; free space, grow the volume, or delete keys and compact",
+    );
+  }
+
+  /** Whether less than the reserve is free. */
+  get isLow(): boolean {
+    return this.#isLow;
+  }
+
+  /** Entries of a leader with a larger disk may use half of the reserve. */
+  takesEntries(): boolean {
+    return this.#keeps(ENTRIES_DIVISOR);
+  }
+
+  /** Whether leases may expire. That deletes their keys, which needs space. */
+  takesExpiry(): boolean {
+    return this.#keeps(DELETE_DIVISOR);
+  }
+
+  /** Returns the bytes that one client may store per period, or null while there's no limit. */
+  allowanceBytes(): number | null {
+    if (this.#space === null) return null;
+    const { freeBytes, sizeBytes } = this.#space;
+    const reserve = reserveBytes(this.#options.freeBytesMin, sizeBytes);
+    return freeBytes < ALLOWANCE_RESERVES * reserve ? allowanceOf(reserve) : null;
+  }
+
+  /** null until the file system has responded for the first time. */
+  space(): DiskSpace | null {
+    return this.#space;
+  }
+
+  close(): void {
+    this.#stop();
+  }
+
+  /** Whether at least `1 / divisor` of the reserve is free. */
+  #keeps(divisor: number): boolean {
+    if (!this.#isLow || this.#space === null) return true;
+    const { freeBytes, sizeBytes } = this.#space;
+    return freeBytes >= reserveBytes(this.#options.freeBytesMin, sizeBytes) / divisor;
+  }
+
+  #start(): () => void {
+    const check = (): void => {
+      this.#check().catch(this.#options.onError);
+    };
+    check();
+    return this.#options.runtime.every(CHECK_MS, check);
+  }
+
+  async #check(): Promise<void> {
+    const { bavail, blocks, bsize } = await statfs(this.#options.path);
+    const freeBytes = bavail * bsize;
+    this.#space = { freeBytes, sizeBytes: blocks * bsize };
+    const isLow = freeBytes < reserveBytes(this.#options.freeBytesMin, blocks * bsize);
+    if (isLow !== this.#isLow) this.#options.onChange(isLow, freeBytes);
+    this.#isLow = isLow;
+  }
+}
+
+/** A replica whose proposals are checked against the free disk space first. */
+export class GuardedReplica implements ReplicaService {
+  readonly reader: StateReader;
+  readonly #replica: ReplicaService;
+  readonly #monitor: Pick<DiskMonitor, "rejection">;
+
+  constructor(replica: ReplicaService, monitor: Pick<DiskMonitor, "rejection">) {
+    this.reader = replica.reader;
+    this.#replica = replica;
+    this.#monitor = monitor;
+  }
+
+  propose(command: Command, deadlineMs: number): Promise<CommandResult> {
+    const rejection = this.#monitor.rejection(command);
+    return rejection === null
+      ? this.#replica.propose(command, deadlineMs)
+      : Promise.reject(rejection);
+  }
+  readBarrier(deadlineMs: number): Promise<LogIndex> {
+    return this.#replica.readBarrier(deadlineMs);
+  }
+  lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
+    return this.#replica.lease(ask, deadlineMs);
+  }
+  stalenessMs(): number | null {
+    return this.#replica.stalenessMs();
+  }
+  admin(request: AdminRequest, deadlineMs: number): Promise<LogIndex> {
+    return this.#replica.admin(request, deadlineMs);
+  }
+  status(): ReplicaStatus {
+    return this.#replica.status();
+  }
+  storageStats(): StorageStats {
+    return this.#replica.storageStats();
+  }
+}
+
+type Monitor = Pick<DiskMonitor, "rejection" | "takesEntries" | "isLow">;
+type Forward = Extract<PeerMessage, { readonly type: "forward" }>;
+
+/**
+ * Keeps the disk from being filled through other nodes. A leader rejects the puts that they forward
+ * as it rejects those of its own clients. A follower whose disk is smaller than the leader's takes
+ * no entries once half of the reserve is used: it stays alive and falls behind. When space is free
+ * again, or a snapshot fits beside its state, it catches up.
+ */
+export class GuardedTransport implements Transport {
+  readonly #transport: Transport;
+  readonly #monitor: Monitor;
+
+  constructor(transport: Transport, monitor: Monitor) {
+    this.#transport = transport;
+    this.#monitor = monitor;
+  }
+
+  start(handlers: TransportHandlers): void {
+    this.#transport.start({
+      ...handlers,
+      onMessage: (from, message) => {
+        if (message.type === "forward") handlers.onMessage(from, this.#admitted(from, message));
+        else if (!this.#isRejected(message)) handlers.onMessage(from, message);
+      },
+    });
+  }
+
+  setPeers(members: readonly Member[]): void {
+    this.#transport.setPeers(members);
+  }
+
+  send(to: NodeId, message: PeerMessage): void {
+    this.#transport.send(to, message);
+  }
+
+  reaches(peer: NodeId): boolean {
+    return this.#transport.reaches(peer);
+  }
+
+  sendSnapshot(...parameters: Parameters<Transport["sendSnapshot"]>): void {
+    this.#transport.sendSnapshot(...parameters);
+  }
+
+  /** A leader repeats entries that got no response. */
+  #isRejected(message: PeerMessage): boolean {
+    if (message.type !== "raft" || message.message.type !== "appendEntries") return false;
+    return message.message.entries.length > 0 && !this.#monitor.takesEntries();
+  }
+
+  /** The message without the proposals that need more space. Their node gets a rejection. */
+  #admitted(from: NodeId, message: Forward): Forward {
+    const { origin, term } = message;
+    const rejected = message.proposals.filter(({ data }) => this.#needsSpace(data));
+    if (rejected.length === 0) return message;
+    const sequences = rejected.map(({ sequence }) => sequence);
+    const reason = "overloaded";
+    this.send(from, { type: "forwardRejected", origin, term, sequences, reason });
+    return { ...message, proposals: message.proposals.filter((one) => !rejected.includes(one)) };
+  }
+
+  #needsSpace(data: Uint8Array): boolean {
+    return this.#monitor.isLow && this.#monitor.rejection(decodeCommand(data).command) !== null;
+  }
+}
