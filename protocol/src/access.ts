@@ -1,6 +1,6 @@
 /**
- * Who may do what: verbs on key prefixes, as a token's `kv` claim and the policies file grant them.
- * Everything that is not granted is rejected.
+ * Authorization: verbs on key prefixes, granted by a token's `kv` claim or by the policies file.
+ * Anything that isn't granted is denied.
  */
 import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";
@@ -10,6 +10,7 @@ import { type JsonSchema, schemaOf } from "./schema.ts";
  * cluster, maintenance, compaction; it is not bound to keys and does not include the others.
  */
 export const verbs = ["read", "write", "admin"] as const;
+/** A permission. See {@link verbs}. */
 export type Verb = (typeof verbs)[number];
 
 /** Verbs on every key that starts with a prefix; the empty prefix is every key. */
@@ -29,12 +30,15 @@ const grantFields = Type.Object(
   { additionalProperties: false },
 );
 
-/** The `kv` claim of a token. Believed only when the signing key is trusted to grant. */
+/** The `kv` claim of a token. It's honored only if the signing key has `grants: trusted`. */
 export type KvClaim = readonly Grant[];
+
+/** JSON schema of {@link KvClaim}. */
 export const kvClaimSchema: JsonSchema<KvClaim> = schemaOf<KvClaim>()(
   Type.Array(grantFields, { maxItems: 64 }),
 );
 
+/** The limits that a policy can set for a client. */
 export const clientLimitNames = [
   "requestsPerSecond",
   "bytesPerSecond",
@@ -42,9 +46,10 @@ export const clientLimitNames = [
   "watches",
   "leases",
 ] as const;
+/** One of {@link clientLimitNames}. */
 export type ClientLimitName = (typeof clientLimitNames)[number];
 
-/** How much of each node one client may use. What is left out isn't limited. */
+/** How much of each node one client may use. An omitted limit means unlimited. */
 export type ClientLimits = { readonly [Name in ClientLimitName]?: number };
 
 function limit(description: string) {
@@ -52,44 +57,46 @@ function limit(description: string) {
 }
 
 const limitFields = {
-  requestsPerSecond: limit("Requests a second; as many may come at once"),
-  bytesPerSecond: limit("Bytes a second, of request bodies and answers. Watches don't count"),
-  requestsInFlight: limit("Requests that have no response yet"),
-  watches: limit("Watches that are open"),
-  leases: limit("Leases that were created there, one for each write with `ttl`"),
+  requestsPerSecond: limit("Requests per second. The burst size is the same"),
+  bytesPerSecond: limit("Bytes per second of request and response bodies. Watches don't count"),
+  requestsInFlight: limit("Concurrent requests"),
+  watches: limit("Open watches"),
+  leases: limit("Leases created through this node, including one for each write with `ttl`"),
 };
-/** Of responses: a newer node may know other limits. */
+/** For responses. It allows unknown limits, which a newer node may have. */
 export const clientLimitsSchema: JsonSchema<ClientLimits> = schemaOf<ClientLimits>()(
   Type.Object(limitFields, { description: "How much of each node one client may use" }),
 );
 const limitsResponse = Type.Optional(clientLimitsSchema);
 
-/** Gives grants to tokens whose claims match, and limits what each of their subjects may use. */
+/** Grants verbs to tokens whose claims match, and limits what each of their subjects may use. */
 export interface Policy {
   /** For logs and error messages; unique in its file. */
   readonly name: string;
   /**
-   * Claim → accepted values; every claim listed must match (a list-valued claim matches when one of
-   * its items does). A dot reaches into objects: `kubernetes.io.namespace` is tried as one name
-   * first. At least one claim, so that no policy matches everybody by accident.
+   * Claim → accepted values. Every listed claim must match; a claim that is a list matches if one
+   * of its items does. A dot selects a nested claim, but `kubernetes.io.namespace` is first tried
+   * as a single name. At least one claim is required, so that no policy matches everyone by
+   * accident.
    */
   readonly match: { readonly [claim: string]: string | readonly string[] };
   readonly grants: readonly Grant[];
-  /** For each identity by itself. Where several policies match, the highest limit counts. */
+  /** Applies to each identity separately. If several policies match, the highest limit wins. */
   readonly limits?: ClientLimits;
 }
 
-/** How much may be stored under a prefix, whoever writes it. */
+/** How much may be stored under a prefix, by all clients together. */
 export interface Quota {
   readonly prefix: string;
+  /** Maximum number of keys. */
   readonly keys?: number;
-  /** Of keys and their encrypted values, which are about 60 bytes longer. History doesn't count. */
+  /** Maximum size of keys and encrypted values (about 60 bytes more each), without history. */
   readonly bytes?: number;
 }
 
 const quotaFields = {
   prefix: Type.String({ description: "UTF-8; empty: every key" }),
-  keys: Type.Optional(Type.Integer({ description: "Keys that may exist", minimum: 0 })),
+  keys: Type.Optional(Type.Integer({ description: "Maximum number of keys", minimum: 0 })),
   bytes: Type.Optional(
     Type.Integer({ description: "Bytes of keys and their encrypted values", minimum: 0 }),
   ),
@@ -107,6 +114,7 @@ export interface PolicyFile {
   readonly quotas?: readonly Quota[];
 }
 
+/** JSON schema of {@link PolicyFile}. */
 export const policyFileSchema: JsonSchema<PolicyFile> = schemaOf<PolicyFile>()(
   Type.Object(
     {
@@ -130,27 +138,28 @@ export const policyFileSchema: JsonSchema<PolicyFile> = schemaOf<PolicyFile>()(
   ),
 );
 
-/** Answer to `GET /v1/access`: what the token of the request may do. */
+/** Response to `GET /v1/access`: what the token of the request may do. */
 export interface AccessResponse {
   /** `sub` of the token; empty when it has none. */
   readonly subject: string;
   readonly issuer: string;
-  /** When the token ends, in RFC 3339. */
+  /** When the token expires (RFC 3339). */
   readonly expiresAt: string;
-  /** Its own and those of the policies that match it. */
+  /** The token's own grants and those of the policies that match it. */
   readonly grants: readonly Grant[];
-  /** Those of the policies that match it. */
+  /** The limits of the policies that match the token. */
   readonly limits?: ClientLimits;
 }
 
+/** JSON schema of {@link AccessResponse}. */
 export const accessResponseSchema: JsonSchema<AccessResponse> = schemaOf<AccessResponse>()(
   Type.Object(
     {
       subject: Type.String({ description: "`sub` of the token; empty when it has none" }),
       issuer: Type.String(),
-      expiresAt: Type.String({ format: "date-time", description: "When the token ends" }),
+      expiresAt: Type.String({ format: "date-time", description: "When the token expires" }),
       grants: Type.Array(grantFields, {
-        description: "Its own and those of the policies that match it",
+        description: "The token's own grants and those of matching policies",
       }),
       limits: limitsResponse,
     },
@@ -158,27 +167,29 @@ export const accessResponseSchema: JsonSchema<AccessResponse> = schemaOf<AccessR
   ),
 );
 
-/** Where people sign in to the console, if they have no token. */
+/** An OpenID Connect provider at which users can sign in to the console. */
 export interface SignInIssuer {
-  /** For people. */
+  /** Display name. */
   readonly name: string;
   /** Its URL: the `iss` of its tokens. */
   readonly issuer: string;
-  /** What it knows the console by. */
+  /** The console's OAuth client ID at this provider. */
   readonly clientId: string;
 }
 
 /** Claims of a token, in the form in which policies match them. */
 export type Claims = Policy["match"];
+
+/** JSON schema of {@link Claims}. */
 export const claimsSchema: JsonSchema<Claims> = Type.Unsafe(matchField);
 
-/** A policy as a node has it in force. */
+/** A policy that a node has loaded. */
 export interface PolicyInForce extends Policy {
-  /** Why it matches nobody. */
+  /** Set if the policy can't match any token. Explains why. */
   readonly warning?: string;
 }
 
-/** A quota, and what is used of it. */
+/** A quota and its current usage. */
 export interface QuotaInForce extends Quota {
   readonly used: { readonly keys: number; readonly bytes: number };
 }
@@ -191,21 +202,22 @@ export interface KeyInForce {
   readonly audiences: readonly string[];
   /** `trusted`: its tokens may grant themselves anything. `policies`: only policies grant. */
   readonly grants: "trusted" | "policies";
-  /** Says nothing about a secret. */
+  /** The same on nodes that have the same key. Reveals nothing about a secret. */
   readonly fingerprint: string;
 }
 
 /**
- * Answer to `GET /v1/access/rules`: all rules, or those that allow what was asked. Of the keys,
- * these are the trusted ones: whoever signs tokens with them decides.
+ * Response to `GET /v1/access/rules`: all rules, or only those that allow the given verb and key.
+ * A filtered response lists only trusted signing keys, since their tokens can grant anything.
  */
 export interface AccessRules {
   readonly policies: readonly PolicyInForce[];
   readonly keys: readonly KeyInForce[];
-  /** All of them, whatever was asked. */
+  /** All quotas, regardless of the filter. */
   readonly quotas: readonly QuotaInForce[];
 }
 
+/** JSON schema of {@link AccessRules}. */
 export const accessRulesSchema: JsonSchema<AccessRules> = schemaOf<AccessRules>()(
   Type.Object(
     {
@@ -215,7 +227,7 @@ export const accessRulesSchema: JsonSchema<AccessRules> = schemaOf<AccessRules>(
           match: matchField,
           grants: Type.Array(grantFields),
           limits: limitsResponse,
-          warning: Type.Optional(Type.String({ description: "Why the policy matches nobody" })),
+          warning: Type.Optional(Type.String({ description: "Why the policy can't match" })),
         }),
       ),
       keys: Type.Array(

@@ -8,8 +8,8 @@
 export const ARRIVAL_BEAT_MS = 100;
 
 /**
- * How long a write may wait in a client or proxy for a connection: its headers already tell how
- * much time is left. One that waits longer isn't sent.
+ * How long a write may wait in a client or proxy for a connection. Its headers already state the
+ * remaining time, so a write that waits longer isn't sent.
  */
 export const QUEUED_MS_MAX = 1_000;
 
@@ -29,6 +29,7 @@ const QUIET_TURNS = 3;
 /** Connections that can wait to be accepted: the backlog with which Node listens. */
 const BACKLOG_MAX = 511;
 
+/** Estimates how long a request waited in socket buffers, from the delays of a periodic timer. */
 export class ArrivalClock {
   readonly #beats: number[] = [];
   /** Start of a stall from which connections may still wait to be accepted. */

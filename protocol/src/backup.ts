@@ -6,19 +6,24 @@
  *
  * A file without the right end is not a backup, whatever else is in it. Numbers are big-endian.
  */
+
+/** The first bytes of a backup file. */
 export const BACKUP_MAGIC = "KVBACKUP";
+/** The format version that nodes write. */
 export const BACKUP_VERSION = 1;
+/** Size of the end record. */
 export const BACKUP_END_BYTES = 16;
 
 const BYTES_AT = 4;
 const CRC_AT = 12;
 
-/** What came before the end. */
+/** Length and CRC-32 of everything before the end record. */
 export interface BackupTotals {
   readonly bytes: number;
   readonly crc: number;
 }
 
+/** The end record of a file with these totals. */
 export function encodeBackupEnd({ bytes, crc }: BackupTotals): Uint8Array<ArrayBuffer> {
   const end = new Uint8Array(BACKUP_END_BYTES);
   const view = new DataView(end.buffer);

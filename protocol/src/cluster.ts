@@ -1,9 +1,11 @@
-/** Requests and answers of the cluster routes: status, membership, leadership. */
+/** Requests and responses of the cluster routes: status, membership, leadership. */
 import Type from "typebox";
 import { MEMBER_NAME_PATTERN } from "./limits.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
+/** A learner replicates the log but doesn't vote (Raft dissertation, §4.2.1). */
 export type MemberRole = "voter" | "learner";
+/** A node's current Raft state (Raft paper, §5.1). */
 export type NodeRole = "leader" | "follower" | "candidate" | "learner";
 
 const nodeIdField = Type.Integer({
@@ -44,7 +46,7 @@ const plainMemberFields = {
   clientAddress: clientAddressField,
 };
 
-/** A member as the configuration has it. */
+/** A member in the cluster's configuration. */
 export interface MemberInfo {
   readonly id: number;
   /** Peers accept no other incarnation of this member: a node that lost its data has a new one. */
@@ -59,24 +61,24 @@ export interface MemberInfo {
   readonly clientAddress: string;
 }
 
-/** A member with what the leader knows of it. */
+/** A member with its replication progress. */
 export interface ClusterMember extends MemberInfo {
-  /** Highest log index known durable there; on the leader's response only. */
+  /** Highest log index known to be durable on the member. Only in the leader's response. */
   readonly matchIndex?: number;
-  /** Heard from within the last election timeout; on the leader's response only. */
+  /** The member responded within the last election timeout. Only in the leader's response. */
   readonly healthy?: boolean;
 }
 const clusterMemberFields = {
   ...plainMemberFields,
   matchIndex: Type.Optional(
-    Type.Integer({ description: "Highest index known durable there; the leader's response only" }),
+    Type.Integer({ description: "Highest durable log index; only in the leader's response" }),
   ),
   healthy: Type.Optional(
-    Type.Boolean({ description: "Heard from lately; the leader's response only" }),
+    Type.Boolean({ description: "Responded recently; only in the leader's response" }),
   ),
 };
 
-/** Answer to `GET /v1/cluster`: how this node sees the cluster. */
+/** Response to `GET /v1/cluster`: how this node sees the cluster. */
 export interface ClusterStatus {
   readonly clusterId: string;
   readonly node: {
@@ -94,6 +96,8 @@ export interface ClusterStatus {
   readonly leader: { readonly id: number; readonly name: string } | null;
   readonly members: readonly ClusterMember[];
 }
+
+/** JSON schema of {@link ClusterStatus}. */
 export const clusterStatusSchema: JsonSchema<ClusterStatus> = schemaOf<ClusterStatus>()(
   Type.Object(
     {
@@ -124,20 +128,24 @@ export const clusterStatusSchema: JsonSchema<ClusterStatus> = schemaOf<ClusterSt
   ),
 );
 
-/** Answer to `GET /v1/cluster/members`. */
+/** Response to `GET /v1/cluster/members`. */
 export interface MemberList {
   readonly members: readonly ClusterMember[];
 }
+
+/** JSON schema of {@link MemberList}. */
 export const memberListSchema: JsonSchema<MemberList> = schemaOf<MemberList>()(
   Type.Object({ members: Type.Array(Type.Object(clusterMemberFields)) }, { title: "MemberList" }),
 );
 
-/** Answer to bootstrap and join: who the node is from now on. */
+/** Response to bootstrap and join: the node's new identity. */
 export interface NodeIdentity {
   readonly clusterId: string;
   readonly nodeId: number;
   readonly name: string;
 }
+
+/** JSON schema of {@link NodeIdentity}. */
 export const nodeIdentitySchema: JsonSchema<NodeIdentity> = schemaOf<NodeIdentity>()(
   Type.Object(
     { clusterId: clusterIdField, nodeId: nodeIdField, name: nameField },
@@ -146,15 +154,16 @@ export const nodeIdentitySchema: JsonSchema<NodeIdentity> = schemaOf<NodeIdentit
 );
 
 /**
- * Body of `POST /v1/cluster/join`: as the response to adding the member gave it. `members` lists
- * the new member too, and the node rejects the body unless its own incarnation is the one listed
- * there.
+ * Body of `POST /v1/cluster/join`, taken from the {@link AddMemberResponse}. `members` includes the
+ * new member. The node rejects the request unless its own incarnation is listed there.
  */
 export interface JoinBody {
   readonly clusterId: string;
   readonly nodeId: number;
   readonly members: readonly MemberInfo[];
 }
+
+/** JSON schema of {@link JoinBody}. */
 export const joinBodySchema: JsonSchema<JoinBody> = schemaOf<JoinBody>()(
   Type.Object(
     {
@@ -169,16 +178,18 @@ export const joinBodySchema: JsonSchema<JoinBody> = schemaOf<JoinBody>()(
   ),
 );
 
-/** Body of `POST /v1/cluster/members`: admit a node as a learner. */
+/** Body of `POST /v1/cluster/members`: adds a node as a learner. */
 export interface AddMemberBody {
   /** As the blank node reports it in `GET /v1/status`. */
   readonly incarnation: string;
-  /** As the node reports it, too: a cluster admits no node that is too old for its data. */
+  /** Also from `GET /v1/status`. The cluster rejects a node that is too old for its data. */
   readonly featureVersionSupported: number;
   readonly name: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
 }
+
+/** JSON schema of {@link AddMemberBody}. */
 export const addMemberBodySchema: JsonSchema<AddMemberBody> = schemaOf<AddMemberBody>()(
   Type.Object(
     {
@@ -196,13 +207,15 @@ export const addMemberBodySchema: JsonSchema<AddMemberBody> = schemaOf<AddMember
 );
 
 /**
- * Answer to `POST /v1/cluster/members`. Its `clusterId`, `nodeId` and `members` are the body of the
- * new node's join.
+ * Response to `POST /v1/cluster/members`. Its `clusterId`, `nodeId` and `members` are the body of
+ * the new node's join.
  */
 export interface AddMemberResponse extends JoinBody {
   /** Log index of the change. */
   readonly index: number;
 }
+
+/** JSON schema of {@link AddMemberResponse}. */
 export const addMemberResponseSchema: JsonSchema<AddMemberResponse> = schemaOf<AddMemberResponse>()(
   Type.Object(
     {
@@ -215,11 +228,13 @@ export const addMemberResponseSchema: JsonSchema<AddMemberResponse> = schemaOf<A
   ),
 );
 
-/** Body of `PATCH /v1/cluster/members/{id}`: at least one address; the other stays. */
+/** Body of `PATCH /v1/cluster/members/{id}`. At least one address; an omitted one is unchanged. */
 export interface MemberAddressesBody {
   readonly peerAddress?: string;
   readonly clientAddress?: string;
 }
+
+/** JSON schema of {@link MemberAddressesBody}. */
 export const memberAddressesBodySchema: JsonSchema<MemberAddressesBody> =
   schemaOf<MemberAddressesBody>()(
     Type.Object(
@@ -231,36 +246,44 @@ export const memberAddressesBodySchema: JsonSchema<MemberAddressesBody> =
     ),
   );
 
-/** Answer to promote, demote, remove and address changes: the change is committed and applied. */
+/** Response to promote, demote, remove and address changes: the change is committed and applied. */
 export interface ChangeResponse {
   /** Log index of the change. */
   readonly index: number;
 }
+
+/** JSON schema of {@link ChangeResponse}. */
 export const changeResponseSchema: JsonSchema<ChangeResponse> = schemaOf<ChangeResponse>()(
   Type.Object({ index: indexField }, { title: "ChangeResponse" }),
 );
 
-/** Body of `POST /v1/cluster/leader`: hand leadership to `target`, or to the best voter. */
+/**
+ * Body of `POST /v1/cluster/leader`. Without `target`, the leader picks the most suitable voter.
+ */
 export interface TransferBody {
-  /** Id or name of a voter. */
+  /** ID or name of a voter. */
   readonly target?: number | string;
 }
+
+/** JSON schema of {@link TransferBody}. */
 export const transferBodySchema: JsonSchema<TransferBody> = schemaOf<TransferBody>()(
   Type.Object(
     {
       target: Type.Optional(
-        Type.Union([nodeIdField, nameField], { description: "Id or name of a voter" }),
+        Type.Union([nodeIdField, nameField], { description: "ID or name of a voter" }),
       ),
     },
     { title: "TransferBody", additionalProperties: false },
   ),
 );
 
-/** Answer to a transfer and to drain. */
+/** Response to a leadership transfer or a drain. */
 export interface LeaderResponse {
-  /** The leader as this node knows it afterwards. */
+  /** The leader afterwards, as far as this node knows; null if there is none. */
   readonly leader: { readonly id: number; readonly name: string } | null;
 }
+
+/** JSON schema of {@link LeaderResponse}. */
 export const leaderResponseSchema: JsonSchema<LeaderResponse> = schemaOf<LeaderResponse>()(
   Type.Object(
     { leader: Type.Union([Type.Object({ id: nodeIdField, name: nameField }), Type.Null()]) },

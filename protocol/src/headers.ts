@@ -1,11 +1,12 @@
 /** Names of the headers of the HTTP API, in lower case as Node gives them, and the ETag's form. */
 
+/** The headers that are specific to this API. */
 export const headers = {
   /** Response: the store's revision that the response reflects. */
   revision: "x-kv-revision",
-  /** Response: revision at which the key came into being. */
+  /** Response: revision at which the key was created. */
   createRevision: "x-kv-create-revision",
-  /** Response: changes of the key since it came into being, from 1. */
+  /** Response: changes of the key since it was created, from 1. */
   version: "x-kv-version",
   /** Response: the lease of a key that was read, or that a write with `?ttl=` made for its key. */
   lease: "x-kv-lease",
@@ -35,7 +36,7 @@ export function formatEtag(clusterId: string | null, modRevision: number): strin
   return clusterId === null ? `"${modRevision}"` : `"${clusterId.slice(0, 8)}-${modRevision}"`;
 }
 
-/** What a strong ETag of ours says, null for anything else. */
+/** Parses a strong ETag of this API. Returns null for anything else. */
 export function parseEtag(
   etag: string,
 ): { readonly clusterId: string | null; readonly modRevision: number } | null {
@@ -44,14 +45,13 @@ export function parseEtag(
   return Number.isSafeInteger(modRevision) ? { clusterId, modRevision } : null;
 }
 
-/** An inbound request id is taken over when it matches; else the node makes one. */
+/** A node uses a client's request ID if it matches this pattern, and generates one otherwise. */
 export const REQUEST_ID_PATTERN: RegExp = /^[A-Za-z0-9._:-]{1,64}$/;
 
 const methodsWithBody: ReadonlySet<string | undefined> = new Set(["PUT", "POST", "PATCH"]);
 
 /**
- * True for a request whose end can't be known: before HTTP/1.1, only a length told it. Its body
- * would be taken for an empty one.
+ * True for an HTTP/1.0 upload without Content-Length. Its body would be mistaken for an empty one.
  */
 export function lacksLength(request: {
   readonly httpVersion: string;

@@ -71,7 +71,7 @@ export {
   type TransferBody,
   transferBodySchema,
 } from "./cluster.ts";
-export type { ErrorInfo } from "./error-info.ts";
+export type { ErrorInfo } from "./errors.ts";
 export {
   concernsData,
   concernsNode,
@@ -83,17 +83,7 @@ export {
   problemType,
 } from "./errors.ts";
 export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
-export {
-  type ClusterHistory,
-  clusterHistorySchema,
-  type LeaderChange,
-  type MemberHistory,
-  type MetricName,
-  type MetricSeries,
-  metricNames,
-  spanLengthsMs,
-} from "./history.ts";
-export { encodeKeyPath, encodeKeyQuery, type JsonKey, prefixEnd } from "./keys.ts";
+export { encodeKeyPath, encodeKeyQuery, type JsonKey, lockKeySuffix, prefixEnd } from "./keys.ts";
 export {
   type BatchOperation,
   type BatchRequest,
@@ -128,7 +118,28 @@ export {
   leaseSummarySchema,
 } from "./leases.ts";
 export { defaultLimits, MEMBER_NAME_PATTERN } from "./limits.ts";
-export { lockKeySuffix } from "./locks.ts";
+export {
+  type ClusterHistory,
+  clusterHistorySchema,
+  type LeaderChange,
+  type MemberHistory,
+  type MetricName,
+  type MetricSeries,
+  metricNames,
+  spanLengthsMs,
+} from "./metric-history.ts";
+export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
+export { closeAfterUpload } from "./rejected-upload.ts";
+export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
+export {
+  type AuditInUse,
+  type CertificateInUse,
+  type ClusterSecurity,
+  clusterSecuritySchema,
+  LIMITED_CLIENTS_MAX,
+  type LimitedClient,
+  type MemberSecurity,
+} from "./security.ts";
 export {
   type Alarm,
   type EncryptionKey,
@@ -145,19 +156,7 @@ export {
   type StateHash,
   stateHashSchema,
   type ValueEncryption,
-} from "./operations.ts";
-export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
-export { closeAfterUpload } from "./rejected-upload.ts";
-export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
-export {
-  type AuditInUse,
-  type CertificateInUse,
-  type ClusterSecurity,
-  clusterSecuritySchema,
-  LIMITED_CLIENTS_MAX,
-  type LimitedClient,
-  type MemberSecurity,
-} from "./security.ts";
+} from "./status.ts";
 export {
   type ComparisonOperator,
   type JsonRange,
@@ -177,4 +176,4 @@ export {
   type MemberWatches,
   WATCH_GROUPS_MAX,
   type WatchGroup,
-} from "./watchers.ts";
+} from "./watch-stats.ts";

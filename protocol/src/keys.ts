@@ -1,7 +1,7 @@
 /**
  * How a key, which is any bytes, is written in a URL and in JSON.
  *
- * Path: percent-encoded bytes; `/` may stand raw or as %2F, both mean the same byte; `+` is a plus.
+ * Path: percent-encoded bytes; `/` may be literal or %2F, both mean the same byte; `+` is a plus.
  * Query: percent-encoded bytes; `+` is a space, as HTML forms and URLSearchParams write it.
  * JSON: `key` holds a key that is UTF-8, `keyBase64` any other; exactly one of them is present.
  */
@@ -38,16 +38,16 @@ function hasDotSegment(path: string): boolean {
 }
 
 /**
- * The key as it stands in `/v1/kv/{key}`. Slashes stay raw for people to read, unless a URL parser
- * on the way would then take a part of the key for a `.` or `..` segment. (The keys `.` and `..`
- * themselves can only be sent by a client that does not normalise its URLs, as ours does not.)
+ * Encodes a key for `/v1/kv/{key}`. Slashes stay literal for readability, unless a URL parser could
+ * then mistake part of the key for a `.` or `..` segment. The keys `.` and `..` themselves need a
+ * client that doesn't normalize URLs, such as ours.
  */
 export function encodeKeyPath(key: Uint8Array): string {
   const readable = encodeBytes(key, true);
   return hasDotSegment(readable) ? encodeBytes(key, false) : readable;
 }
 
-/** The key, or an end of a range, as it stands in a query parameter. */
+/** The key, or a bound of a range, encoded for a query parameter. */
 export function encodeKeyQuery(key: Uint8Array): string {
   return encodeBytes(key, false);
 }
@@ -63,4 +63,13 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   const end = Uint8Array.from(prefix.subarray(0, length));
   if (length > 0) end[length - 1] = (prefix[length - 1] ?? 0) + 1;
   return end;
+}
+
+/**
+ * What follows the name of a lock or election in a contender's key: a slash and its lease ID,
+ * signed and in hexadecimal, as in etcd's `concurrency` package. The oldest key under `NAME/` is
+ * the holder.
+ */
+export function lockKeySuffix(lease: bigint | string): string {
+  return `/${BigInt.asIntN(64, BigInt(lease)).toString(16)}`;
 }

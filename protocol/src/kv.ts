@@ -1,4 +1,4 @@
-/** Requests and answers of the key-value routes. Values are base64 (RFC 4648 §4, padded). */
+/** Requests and responses of the key-value routes. Values are base64 (RFC 4648 §4, padded). */
 import Type from "typebox";
 import type { JsonKey } from "./keys.ts";
 import { leaseOfPutField } from "./leases.ts";
@@ -11,13 +11,15 @@ const keyFields = {
 const revisionField = Type.Integer({ minimum: 0, description: "The store's revision" });
 const base64Field = Type.String({ description: "The value in base64" });
 
-/** Answer to `PUT /v1/kv/{key}`. */
+/** Response to `PUT /v1/kv/{key}`. */
 export interface PutResponse {
   /** Revision of this change; also the key's new modRevision. */
   readonly revision: number;
   /** The key did not exist before. */
   readonly created: boolean;
 }
+
+/** JSON schema of {@link PutResponse}. */
 export const putResponseSchema: JsonSchema<PutResponse> = schemaOf<PutResponse>()(
   Type.Object(
     {
@@ -28,12 +30,14 @@ export const putResponseSchema: JsonSchema<PutResponse> = schemaOf<PutResponse>(
   ),
 );
 
-/** Answer to `DELETE /v1/kv/{key}` and to `DELETE /v1/kv?prefix=`. */
+/** Response to `DELETE /v1/kv/{key}` and to `DELETE /v1/kv?prefix=`. */
 export interface DeleteResponse {
   readonly revision: number;
   /** Keys deleted. */
   readonly deleted: number;
 }
+
+/** JSON schema of {@link DeleteResponse}. */
 export const deleteResponseSchema: JsonSchema<DeleteResponse> = schemaOf<DeleteResponse>()(
   Type.Object(
     {
@@ -48,35 +52,39 @@ export const deleteResponseSchema: JsonSchema<DeleteResponse> = schemaOf<DeleteR
 export interface ListItem extends JsonKey {
   /** Base64; absent with `keysOnly`. */
   readonly value?: string;
+  /** Revision of the last change. */
   readonly modRevision: number;
+  /** Revision at which the key was created. */
   readonly createRevision: number;
-  /** Changes since it came into being, from 1. */
+  /** Number of writes since it was created, from 1. */
   readonly version: number;
   /** ID of its lease; absent if it has none. */
   readonly lease?: string;
 }
+
+/** JSON schema of {@link ListItem}. */
 export const listItemSchema: JsonSchema<ListItem> = schemaOf<ListItem>()(
   Type.Object(
     {
       ...keyFields,
       value: Type.Optional(base64Field),
       modRevision: Type.Integer({ description: "Revision of the last change" }),
-      createRevision: Type.Integer({ description: "Revision at which it came into being" }),
-      version: Type.Integer({ description: "Changes since it came into being, from 1" }),
+      createRevision: Type.Integer({ description: "Revision at which it was created" }),
+      version: Type.Integer({ description: "Number of writes since it was created, from 1" }),
       lease: Type.Optional(Type.String({ description: "ID of its lease, if it has one" })),
     },
     { title: "ListItem" },
   ),
 );
 
-/** Answer to `GET /v1/kv?prefix=` or `?start=&end=`: one page at one revision, in key order. */
+/** Response to `GET /v1/kv?prefix=` or `?start=&end=`: one page at one revision, in key order. */
 export interface ListPage {
   /** Every page of one list has the same revision. */
   readonly revision: number;
   readonly items: readonly ListItem[];
   /**
-   * With `delimiter`: what other keys begin with, up to the next delimiter, in order. Each takes
-   * one place of the page.
+   * With `delimiter`: what other keys begin with, up to the next delimiter, in order. Each counts
+   * as one item of the page.
    */
   readonly prefixes?: readonly JsonKey[];
   /** Send it back as `continue` for the next page; absent on the last. */
@@ -86,6 +94,8 @@ export interface ListPage {
   /** Present and true when there are more keys than were counted. */
   readonly countTruncated?: boolean;
 }
+
+/** JSON schema of {@link ListPage}. */
 export const listPageSchema: JsonSchema<ListPage> = schemaOf<ListPage>()(
   Type.Object(
     {
@@ -119,6 +129,8 @@ export type BatchOperation =
 export interface BatchRequest {
   readonly operations: readonly BatchOperation[];
 }
+
+/** JSON schema of {@link BatchRequest}. */
 export const batchRequestSchema: JsonSchema<BatchRequest> = schemaOf<BatchRequest>()(
   Type.Object(
     {
@@ -145,13 +157,15 @@ export const batchRequestSchema: JsonSchema<BatchRequest> = schemaOf<BatchReques
   ),
 );
 
-/** Answer to `POST /v1/batch`. */
+/** Response to `POST /v1/batch`. */
 export interface BatchResponse {
   readonly revision: number;
   readonly puts: number;
   /** Deletes that found their key. */
   readonly deletes: number;
 }
+
+/** JSON schema of {@link BatchResponse}. */
 export const batchResponseSchema: JsonSchema<BatchResponse> = schemaOf<BatchResponse>()(
   Type.Object(
     {
@@ -163,28 +177,33 @@ export const batchResponseSchema: JsonSchema<BatchResponse> = schemaOf<BatchResp
   ),
 );
 
-/** Body of `POST /v1/compact`: forget history before `revision`. */
+/** Body of `POST /v1/compact`: discards the history before `revision`. */
 export interface CompactRequest {
   readonly revision: number;
 }
+
+/** JSON schema of {@link CompactRequest}. */
 export const compactRequestSchema: JsonSchema<CompactRequest> = schemaOf<CompactRequest>()(
   Type.Object(
     {
       revision: Type.Integer({
         minimum: 1,
         maximum: Number.MAX_SAFE_INTEGER,
-        description: "Reads before it respond with 410 afterwards",
+        description: "Afterwards, reads of earlier revisions fail with 410",
       }),
     },
     { title: "CompactRequest", additionalProperties: false },
   ),
 );
 
-/** Answer to `POST /v1/compact`. */
+/** Response to `POST /v1/compact`. */
 export interface CompactResponse {
   readonly revision: number;
+  /** The oldest revision that can still be read. */
   readonly compactRevision: number;
 }
+
+/** JSON schema of {@link CompactResponse}. */
 export const compactResponseSchema: JsonSchema<CompactResponse> = schemaOf<CompactResponse>()(
   Type.Object(
     {

@@ -1,37 +1,40 @@
-/** Requests and answers of `/v1/leases`. IDs have 64 bits, so they're digits in a string. */
+/** Requests and responses of `/v1/leases`. IDs have 64 bits, so they are decimal strings. */
 import Type from "typebox";
 import type { JsonKey } from "./keys.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
-/** A leader that fails is replaced within about a second; a lease has to last longer. */
+/** Minimum time to live. A lease must outlast a leader election, which takes about a second. */
 export const LEASE_TTL_MS_MIN = 1000;
-/** Ten years. */
+/** Maximum time to live: ten years. */
 export const LEASE_TTL_MS_MAX = 315_360_000_000;
 
 const idField = Type.String({ pattern: "^[0-9]{1,20}$", description: "1 to 2^64 - 1" });
-/** Of a put inside of a batch or a transaction. */
+/** The `lease` field of a put in a batch or a transaction. */
 export const leaseOfPutField: Type.TOptional<Type.TString> = Type.Optional(
   Type.String({
     pattern: "^([0-9]{1,20}|kept)$",
-    description: "Lease with which the key is deleted; kept: the one that it has. Default: none",
+    description: "ID of the lease to attach the key to, or `kept` to keep its current lease",
   }),
 );
 const ttlField = Type.Integer({
   minimum: LEASE_TTL_MS_MIN,
   maximum: LEASE_TTL_MS_MAX,
-  description: "Milliseconds until the lease ends unless it's renewed",
+  description: "Milliseconds until the lease expires unless it's renewed",
 });
 const remainingField = Type.Integer({
   minimum: 0,
-  description: "Milliseconds that are left at least, counted from when the request was sent",
+  description: "Minimum remaining milliseconds, counted from when the request was sent",
 });
 
 /** Body of `POST /v1/leases`. */
 export interface LeaseRequest {
+  /** Time to live in milliseconds, from {@link LEASE_TTL_MS_MIN} to {@link LEASE_TTL_MS_MAX}. */
   readonly ttlMs: number;
-  /** Chosen by the node when absent. */
+  /** From 1 to 2^64 - 1. By default, the node picks one. */
   readonly id?: string;
 }
+
+/** JSON schema of {@link LeaseRequest}. */
 export const leaseRequestSchema: JsonSchema<LeaseRequest> = schemaOf<LeaseRequest>()(
   Type.Object(
     { ttlMs: ttlField, id: Type.Optional(idField) },
@@ -39,22 +42,26 @@ export const leaseRequestSchema: JsonSchema<LeaseRequest> = schemaOf<LeaseReques
   ),
 );
 
-/** Answer to `POST /v1/leases`, and an item of `GET /v1/leases`. */
+/** Response to `POST /v1/leases`, and an item of `GET /v1/leases`. */
 export interface LeaseSummary {
   readonly id: string;
   readonly ttlMs: number;
 }
+
+/** JSON schema of {@link LeaseSummary}. */
 export const leaseSummarySchema: JsonSchema<LeaseSummary> = schemaOf<LeaseSummary>()(
   Type.Object({ id: idField, ttlMs: ttlField }, { title: "LeaseSummary" }),
 );
 
-/** Answer to `GET /v1/leases`. */
+/** Response to `GET /v1/leases`. */
 export interface LeaseList {
-  /** By ID. */
+  /** Sorted by ID. */
   readonly leases: readonly LeaseSummary[];
   /** Send it back as `from` for the next page; absent on the last. */
   readonly next?: string;
 }
+
+/** JSON schema of {@link LeaseList}. */
 export const leaseListSchema: JsonSchema<LeaseList> = schemaOf<LeaseList>()(
   Type.Object(
     { leases: Type.Array(leaseSummarySchema), next: Type.Optional(idField) },
@@ -62,15 +69,18 @@ export const leaseListSchema: JsonSchema<LeaseList> = schemaOf<LeaseList>()(
   ),
 );
 
-/** Answer to `POST /v1/leases/{id}/renew`. */
+/** Response to `POST /v1/leases/{id}/renew`. */
 export interface LeaseRenewal {
+  /** Minimum remaining time in milliseconds, counted from when the request was sent. */
   readonly remainingMs: number;
 }
+
+/** JSON schema of {@link LeaseRenewal}. */
 export const leaseRenewalSchema: JsonSchema<LeaseRenewal> = schemaOf<LeaseRenewal>()(
   Type.Object({ remainingMs: remainingField }, { title: "LeaseRenewal" }),
 );
 
-/** Answer to `GET /v1/leases/{id}`. */
+/** Response to `GET /v1/leases/{id}`. */
 export interface LeaseDetails extends LeaseSummary {
   readonly remainingMs: number;
   readonly keys: readonly JsonKey[];
@@ -78,6 +88,8 @@ export interface LeaseDetails extends LeaseSummary {
 const leasedKeySchema: JsonSchema<JsonKey> = schemaOf<JsonKey>()(
   Type.Object({ key: Type.Optional(Type.String()), keyBase64: Type.Optional(Type.String()) }),
 );
+
+/** JSON schema of {@link LeaseDetails}. */
 export const leaseDetailsSchema: JsonSchema<LeaseDetails> = schemaOf<LeaseDetails>()(
   Type.Object(
     {

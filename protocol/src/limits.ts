@@ -1,5 +1,6 @@
 /** Default limits of the HTTP API. A node's configuration may set others; see its reference. */
 
+/** The limits of a node with the default configuration. Sizes are in bytes. */
 export const defaultLimits = {
   /** Bytes of a key after decoding. */
   keyBytesMax: 4096,
@@ -11,9 +12,9 @@ export const defaultLimits = {
   bodyBytesMax: 4_194_304,
   /** Items of one list page. */
   pageItemsMax: 1000,
-  /** Items of one list page when `limit` is not given. */
+  /** Items of one list page without `limit`. */
   pageItemsDefault: 100,
-  /** Bytes of keys and values of one list page; at least one item is given. */
+  /** Bytes of keys and values of one list page; a page has at least one item. */
   pageBytesMax: 4_194_304,
   /** Keys counted beyond the page by `count=true`. */
   countMax: 1_000_000,

@@ -5,7 +5,7 @@ import { type JsonSchema, schemaOf } from "./schema.ts";
 /** Content type of a problem document. */
 export const PROBLEM_MEDIA_TYPE = "application/problem+json";
 
-/** An error response. */
+/** The body of an error response. */
 export interface Problem {
   /** URI of the code's documentation. */
   readonly type: string;
@@ -27,6 +27,7 @@ export interface Problem {
   readonly requestId: string;
 }
 
+/** JSON schema of {@link Problem}. */
 export const problemSchema: JsonSchema<Problem> = schemaOf<Problem>()(
   Type.Object(
     {

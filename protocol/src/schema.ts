@@ -1,6 +1,6 @@
 /**
- * Ties a JSON schema to a type that people read. The type is written by hand, with its docstrings;
- * the compiler checks that the schema describes it. Owns no schema itself.
+ * Ties a JSON schema to a hand-written, documented type. The compiler checks that the schema
+ * describes that type.
  */
 import Type, { type Static, type TSchema, type TUnsafe } from "typebox";
 
@@ -26,5 +26,5 @@ export function schemaOf<T>(): <S extends TSchema>(schema: S & Describes<T, S>) 
 
 type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T;
 
-/** The documents that a schema allows. Nobody changes them. */
+/** The documents that a schema allows. Deeply read-only. */
 export type DocumentOf<S extends TSchema> = Fixed<Static<S>>;

@@ -1,16 +1,16 @@
-/** How each member is secured: answer to `GET /v1/cluster/security`. Holds no secrets. */
+/** Each member's security status: the response to `GET /v1/cluster/security`. Has no secrets. */
 import Type from "typebox";
 import { type ClientLimits, clientLimitsSchema } from "./access.ts";
-import { type ValueEncryption, valueEncryptionSchema } from "./operations.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
+import { type ValueEncryption, valueEncryptionSchema } from "./status.ts";
 
-/** Clients that a member lists; those that were rejected most come first. */
+/** Maximum number of clients that a member lists. Those with the most rejections come first. */
 export const LIMITED_CLIENTS_MAX = 100;
 
-/** A certificate that a node shows to its clients, or to the other members. */
+/** A certificate that a node presents to clients or peers. */
 export interface CertificateInUse {
   readonly port: "client" | "peer";
-  /** RFC 3339, as `notAfter`. */
+  /** Start and end of the validity period (RFC 3339). */
   readonly notBefore: string;
   readonly notAfter: string;
   /** How often it was replaced since the node started. */
@@ -22,9 +22,10 @@ export interface CertificateInUse {
 /** The audit log of a node. Counts are since its start. */
 export interface AuditInUse {
   readonly entries: number;
+  /** Entries that were dropped because the queue was full. */
   readonly lost: number;
   readonly isFailing: boolean;
-  /** The last seal; null: this process has written none. */
+  /** The last seal; null if this process hasn't written one. */
   readonly sealed: {
     /** RFC 3339. */
     readonly at: string;
@@ -33,7 +34,7 @@ export interface AuditInUse {
   } | null;
 }
 
-/** What a client with limits uses of one node. */
+/** A rate-limited client's usage of one node. */
 export interface LimitedClient {
   readonly subject: string;
   readonly issuer: string;
@@ -41,9 +42,9 @@ export interface LimitedClient {
   /** Requests in flight. */
   readonly requests: number;
   readonly watches: number;
-  /** Created there. Some may have ended. */
+  /** Leases created through this node. Some may have expired. */
   readonly leases: number;
-  /** Since the node knows the client, as `rejected`. */
+  /** This and the next two count from when the node first saw the client. */
   readonly requestsServed: number;
   readonly bytesServed: number;
   readonly rejected: number;
@@ -52,16 +53,17 @@ export interface LimitedClient {
 /** What a member reports about itself. */
 export interface MemberSecurity {
   readonly name: string;
-  /** By its own clock, RFC 3339. */
+  /** The member's clock (RFC 3339). */
   readonly time: string;
   /** Empty without TLS. */
   readonly certificates: readonly CertificateInUse[];
-  /** null: there is none. */
+  /** null if the audit log is disabled. */
   readonly audit: AuditInUse | null;
   readonly values: ValueEncryption;
   readonly clients: readonly LimitedClient[];
 }
 
+/** Response to `GET /v1/cluster/security`. */
 export interface ClusterSecurity {
   readonly members: readonly MemberSecurity[];
   /** Members that didn't respond, and why. */
@@ -82,7 +84,7 @@ const certificateField = Type.Object({
 
 const auditField = Type.Object({
   entries: Type.Integer({ description: "Since the node started" }),
-  lost: Type.Integer({ description: "Entries that found no room" }),
+  lost: Type.Integer({ description: "Entries that were dropped" }),
   isFailing: Type.Boolean({ description: "It can't be written now" }),
   sealed: Type.Union([
     Type.Object({ at: time("When it was written"), lines: Type.Integer(), hash: Type.String() }),
@@ -96,12 +98,13 @@ const clientField = Type.Object({
   limits: clientLimitsSchema,
   requests: Type.Integer({ description: "In flight" }),
   watches: Type.Integer(),
-  leases: Type.Integer({ description: "Created there; some may have ended" }),
-  requestsServed: Type.Integer({ description: "Since the node knows the client" }),
-  bytesServed: Type.Integer({ description: "Of request bodies and answers" }),
+  leases: Type.Integer({ description: "Created through this node; some may have expired" }),
+  requestsServed: Type.Integer({ description: "Since the node first saw the client" }),
+  bytesServed: Type.Integer({ description: "Of request bodies and responses" }),
   rejected: Type.Integer({ description: "Requests over a limit" }),
 });
 
+/** JSON schema of {@link ClusterSecurity}. */
 export const clusterSecuritySchema: JsonSchema<ClusterSecurity> = schemaOf<ClusterSecurity>()(
   Type.Object(
     {
@@ -110,7 +113,7 @@ export const clusterSecuritySchema: JsonSchema<ClusterSecurity> = schemaOf<Clust
           name: Type.String(),
           time: time("By the member's own clock"),
           certificates: Type.Array(certificateField, { description: "Empty without TLS" }),
-          audit: Type.Union([auditField, Type.Null()], { description: "null: there is none" }),
+          audit: Type.Union([auditField, Type.Null()], { description: "null if disabled" }),
           values: valueEncryptionSchema,
           clients: Type.Array(clientField, {
             description: "Clients with limits; those that were rejected most come first",

@@ -1,4 +1,4 @@
-/** Request and answer of `POST /v1/txn`. Values are base64. */
+/** Request and response of `POST /v1/txn`. Values are base64. */
 import Type from "typebox";
 import type { JsonKey } from "./keys.ts";
 import { type ListItem, listItemSchema } from "./kv.ts";
@@ -7,13 +7,17 @@ import type { JsonSchema } from "./schema.ts";
 
 /** One key, or with `end` or `prefix` a range of them. */
 export interface JsonRange extends JsonKey {
-  /** Exclusive; empty: to the last key. */
+  /** Exclusive end of the range. Empty means no upper bound. */
   readonly end?: string;
   readonly endBase64?: string;
   /** All keys that start with the key. */
   readonly prefix?: boolean;
 }
 
+/**
+ * A condition, as in etcd's `Compare`. For a range, it must hold for every key. The version,
+ * revisions and lease of a missing key are 0, and a comparison of its value is false.
+ */
 export type TransactionComparison = JsonRange &
   (
     | { readonly target: "exists"; readonly operator: "=" | "!="; readonly operand: boolean }
@@ -25,7 +29,7 @@ export type TransactionComparison = JsonRange &
     | {
         readonly target: "lease";
         readonly operator: ComparisonOperator;
-        /** Decimal digits have room for all 64 bits of an ID. */
+        /** A decimal string can hold all 64 bits of an ID. */
         readonly operand: number | string;
       }
     | {
@@ -35,8 +39,10 @@ export type TransactionComparison = JsonRange &
         readonly operand: string;
       }
   );
+/** Compares the key's target (on the left) with the operand (on the right). */
 export type ComparisonOperator = "=" | "!=" | "<" | ">";
 
+/** One operation of a transaction, as in etcd's `RequestOp`. `returnPrevious` requires `read`. */
 export type TransactionStep =
   | (JsonKey & {
       readonly type: "put";
@@ -48,31 +54,38 @@ export type TransactionStep =
   | (JsonRange & { readonly type: "get"; readonly limit?: number; readonly keysOnly?: boolean })
   | ({ readonly type: "txn" } & TransactionRequest);
 
-/** Body of `POST /v1/txn`. */
+/**
+ * Body of `POST /v1/txn`. As in etcd's `Txn`, it's atomic and its changes share one revision. A
+ * branch may not change a key twice.
+ */
 export interface TransactionRequest {
+  /** Evaluated before anything changes. */
   readonly compare?: readonly TransactionComparison[];
-  /** Carried out when all comparisons hold. */
+  /** Executed when all comparisons hold. */
   readonly success?: readonly TransactionStep[];
+  /** Executed when a comparison fails. */
   readonly failure?: readonly TransactionStep[];
 }
 
+/** The result of one {@link TransactionStep}. */
 export type TransactionStepResult =
   | { readonly type: "put"; readonly previous?: ListItem }
   | { readonly type: "delete"; readonly deleted: number; readonly previous?: readonly ListItem[] }
-  /** `more`: the limit has left keys out. */
+  /** `more`: the limit cut the result short. */
   | { readonly type: "get"; readonly items: readonly ListItem[]; readonly more?: true }
   | ({ readonly type: "txn" } & TransactionOutcome);
 
+/** The result of a transaction, which may be nested in another one. */
 export interface TransactionOutcome {
   /** All comparisons held. */
   readonly succeeded: boolean;
-  /** One for each operation of the branch that was carried out. */
+  /** One for each operation of the branch that was executed. */
   readonly results: readonly TransactionStepResult[];
 }
 
-/** Answer to `POST /v1/txn`. */
+/** Response to `POST /v1/txn`. */
 export interface TransactionResponse extends TransactionOutcome {
-  /** Of all effects and all results. */
+  /** The revision of all changes and all results. */
   readonly revision: number;
 }
 
@@ -84,14 +97,14 @@ const keyFields = {
 const rangeFields = {
   ...keyFields,
   end: Type.Optional(
-    Type.String({ description: "Makes it a range up to this key, exclusive; empty: to the last" }),
+    Type.String({ description: "Makes it a range up to this key, exclusive. Empty: no bound" }),
   ),
   endBase64: Type.Optional(Type.String()),
   prefix: Type.Optional(Type.Boolean({ description: "All keys that start with the key" })),
 };
 const operator = Type.Union(
   (["=", "!=", "<", ">"] as const).map((one) => Type.Literal(one)),
-  { description: "Of a range, it must hold for every key" },
+  { description: "For a range, it must hold for every key" },
 );
 const wholeNumber = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const comparison = Type.Union([
@@ -138,15 +151,15 @@ const comparison = Type.Union([
   ),
 ]);
 const returnPrevious = Type.Optional(
-  Type.Boolean({ description: "Answer with what was there before; needs `read`" }),
+  Type.Boolean({ description: "Returns the previous value. Requires `read`" }),
 );
 const branches = {
   compare: Type.Optional(
-    Type.Array(comparison, { description: "All are made before anything changes" }),
+    Type.Array(comparison, { description: "Evaluated before anything changes" }),
   ),
   success: Type.Optional(
     Type.Array(Type.Ref("TransactionStep"), {
-      description: "Carried out when all comparisons hold. No key may be changed twice",
+      description: "Executed when all comparisons hold. No key may be changed twice",
     }),
   ),
   failure: Type.Optional(Type.Array(Type.Ref("TransactionStep"))),
@@ -174,6 +187,8 @@ const step = Type.Union([
   ),
   Type.Object({ type: Type.Literal("txn"), ...branches }, strict),
 ]);
+
+/** JSON schema of {@link TransactionRequest}. */
 export const transactionRequestSchema: JsonSchema<TransactionRequest> =
   Type.Unsafe<TransactionRequest>(
     Type.Cyclic(
@@ -186,7 +201,7 @@ export const transactionRequestSchema: JsonSchema<TransactionRequest> =
 const outcome = {
   succeeded: Type.Boolean({ description: "All comparisons held" }),
   results: Type.Array(Type.Ref("TransactionStepResult"), {
-    description: "One for each operation of the branch that was carried out",
+    description: "One for each operation of the branch that was executed",
   }),
 };
 const stepResult = Type.Union([
@@ -199,17 +214,19 @@ const stepResult = Type.Union([
   Type.Object({
     type: Type.Literal("get"),
     items: Type.Array(listItemSchema),
-    more: Type.Optional(Type.Literal(true, { description: "The limit has left keys out" })),
+    more: Type.Optional(Type.Literal(true, { description: "The limit cut the result short" })),
   }),
   Type.Object({ type: Type.Literal("txn"), ...outcome }),
 ]);
+
+/** JSON schema of {@link TransactionResponse}. */
 export const transactionResponseSchema: JsonSchema<TransactionResponse> =
   Type.Unsafe<TransactionResponse>(
     Type.Cyclic(
       {
         TransactionStepResult: stepResult,
         TransactionResponse: Type.Object({
-          revision: Type.Integer({ description: "Of all effects and all results" }),
+          revision: Type.Integer({ description: "The revision of all changes and all results" }),
           ...outcome,
         }),
       },

@@ -8,16 +8,17 @@ export interface WatchedChange extends Partial<ListItem> {
   readonly type: "put" | "delete";
   /** The key didn't exist before. */
   readonly created?: boolean;
-  /** What was there before, when it was asked for and isn't compacted. */
+  /** The key before the change, if `previous=true` was requested and it isn't compacted. */
   readonly previous?: ListItem;
 }
 
-/** Data of a `changes` event: all changes of one revision that match; none in `progress`. */
+/** Data of an event: all matching changes of one revision. Empty in a `progress` event. */
 export interface WatchedRevision {
   readonly revision: number;
   readonly changes: readonly WatchedChange[];
 }
 
+/** JSON schema of {@link WatchedRevision}. */
 export const watchedRevisionSchema: JsonSchema<WatchedRevision> = schemaOf<WatchedRevision>()(
   Type.Object(
     {

@@ -20,17 +20,20 @@ import {
 
 export type { Message };
 
-/** With every response. */
+/** The header of every response. */
 export const ResponseHeader = message({
   clusterId: uint64(1),
   memberId: uint64(2),
-  /** Of the store when it responded, whatever revision was read. */
+  /** The store's revision at the time of the response, even if an earlier one was read. */
   revision: int64(3),
   raftTerm: uint64(4),
 });
 export type ResponseHeader = MessageOf<typeof ResponseHeader>;
+
+/** The `header` field, which is field 1 of every response. */
 export const header = nested(1, () => ResponseHeader);
 
+/** A key with its value and revisions (`mvccpb.KeyValue`). */
 export const KeyValue = message({
   key: bytes(1),
   createRevision: int64(2),
@@ -42,9 +45,11 @@ export const KeyValue = message({
 });
 export type KeyValue = MessageOf<typeof KeyValue>;
 
+/** The type of a change. */
 export const Event_EventType = { PUT: 0, DELETE: 1 } as const;
 export type Event_EventType = (typeof Event_EventType)[keyof typeof Event_EventType];
 
+/** One change of one key (`mvccpb.Event`). */
 export const Event = message({
   type: choice(1, Event_EventType),
   /** A deleted key has only its name and the revision that deleted it. */
@@ -53,12 +58,15 @@ export const Event = message({
 });
 export type Event = MessageOf<typeof Event>;
 
+/** The order of the keys of a range. */
 export const RangeRequest_SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
 
+/** The field that a range is sorted by. */
 export const RangeRequest_SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as const;
 export type RangeRequest_SortTarget =
   (typeof RangeRequest_SortTarget)[keyof typeof RangeRequest_SortTarget];
 
+/** Request of `KV/Range`. */
 export const RangeRequest = message({
   key: bytes(1),
   /** Exclusive. Empty: one key. One zero byte: to the last key. */
@@ -69,7 +77,7 @@ export const RangeRequest = message({
   revision: int64(4),
   sortOrder: choice(5, RangeRequest_SortOrder),
   sortTarget: choice(6, RangeRequest_SortTarget),
-  /** The answering node's own state is good enough. */
+  /** Reads the responding node's own state, which may be stale. */
   serializable: bool(7),
   keysOnly: bool(8),
   countOnly: bool(9),
@@ -80,18 +88,21 @@ export const RangeRequest = message({
 });
 export type RangeRequest = MessageOf<typeof RangeRequest>;
 
+/** Response of `KV/Range`. */
 export const RangeResponse = message({
   header,
   kvs: repeated(nested(2, () => KeyValue)),
   more: bool(3),
-  /** Of the whole range, whatever the limit is. */
+  /** Number of keys in the whole range, regardless of the limit. */
   count: int64(4),
 });
 export type RangeResponse = MessageOf<typeof RangeResponse>;
 
+/** Response of `KV/RangeStream`. */
 export const RangeStreamResponse = message({ rangeResponse: nested(1, () => RangeResponse) });
 export type RangeStreamResponse = MessageOf<typeof RangeStreamResponse>;
 
+/** Request of `KV/Put`. */
 export const PutRequest = message({
   key: bytes(1),
   value: bytes(2),
@@ -104,11 +115,15 @@ export const PutRequest = message({
 });
 export type PutRequest = MessageOf<typeof PutRequest>;
 
+/** Response of `KV/Put`. */
 export const PutResponse = message({ header, prevKv: nested(2, () => KeyValue) });
 export type PutResponse = MessageOf<typeof PutResponse>;
+
+/** Request of `KV/DeleteRange`. */
 export const DeleteRangeRequest = message({ key: bytes(1), rangeEnd: bytes(2), prevKv: bool(3) });
 export type DeleteRangeRequest = MessageOf<typeof DeleteRangeRequest>;
 
+/** Response of `KV/DeleteRange`. */
 export const DeleteRangeResponse = message({
   header,
   deleted: int64(2),
@@ -116,6 +131,7 @@ export const DeleteRangeResponse = message({
 });
 export type DeleteRangeResponse = MessageOf<typeof DeleteRangeResponse>;
 
+/** One operation of a transaction. */
 export const RequestOp = message({
   request: oneof({
     requestRange: nested(1, () => RangeRequest),
@@ -126,6 +142,7 @@ export const RequestOp = message({
 });
 export type RequestOp = MessageOf<typeof RequestOp>;
 
+/** The result of one operation of a transaction. */
 export const ResponseOp = message({
   response: oneof({
     responseRange: nested(1, () => RangeResponse),
@@ -136,12 +153,15 @@ export const ResponseOp = message({
 });
 export type ResponseOp = MessageOf<typeof ResponseOp>;
 
+/** The operator of a comparison. */
 export const Compare_CompareResult = { EQUAL: 0, GREATER: 1, LESS: 2, NOT_EQUAL: 3 } as const;
 export type Compare_CompareResult =
   (typeof Compare_CompareResult)[keyof typeof Compare_CompareResult];
 
+/** The field that a comparison reads. */
 export const Compare_CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2, VALUE: 3, LEASE: 4 } as const;
 
+/** One condition of a transaction. */
 export const Compare = message({
   result: choice(1, Compare_CompareResult),
   target: choice(2, Compare_CompareTarget),
@@ -157,6 +177,7 @@ export const Compare = message({
 });
 export type Compare = MessageOf<typeof Compare>;
 
+/** Request of `KV/Txn`. */
 export interface TxnRequest {
   readonly compare: readonly Compare[];
   readonly success: readonly RequestOp[];
@@ -168,6 +189,7 @@ export const TxnRequest: Message<TxnRequest> = message({
   failure: repeated(nested(3, () => RequestOp)),
 });
 
+/** Response of `KV/Txn`. */
 export interface TxnResponse {
   readonly header: ResponseHeader | undefined;
   readonly succeeded: boolean;
@@ -179,11 +201,15 @@ export const TxnResponse: Message<TxnResponse> = message({
   responses: repeated(nested(3, () => ResponseOp)),
 });
 
+/** Request of `KV/Compact`. */
 export const CompactionRequest = message({ revision: int64(1), physical: bool(2) });
 export type CompactionRequest = MessageOf<typeof CompactionRequest>;
+
+/** Response of `KV/Compact`. */
 export const CompactionResponse = message({ header });
 export type CompactionResponse = MessageOf<typeof CompactionResponse>;
 
+/** Request of `Watch/Watch`. */
 export const WatchRequest = message({
   requestUnion: oneof({
     createRequest: nested(1, () => WatchCreateRequest),
@@ -193,16 +219,18 @@ export const WatchRequest = message({
 });
 export type WatchRequest = MessageOf<typeof WatchRequest>;
 
+/** Types of events that a watch omits. */
 export const WatchCreateRequest_FilterType = { NOPUT: 0, NODELETE: 1 } as const;
 export type WatchCreateRequest_FilterType =
   (typeof WatchCreateRequest_FilterType)[keyof typeof WatchCreateRequest_FilterType];
 
+/** Creates a watch on a stream. */
 export const WatchCreateRequest = message({
   key: bytes(1),
   rangeEnd: bytes(2),
   /** 0: the next one. */
   startRevision: int64(3),
-  /** Say now and then how far the watch is, while nothing happens. */
+  /** Sends periodic progress notifications while there are no events. */
   progressNotify: bool(4),
   filters: repeated(choice(5, WatchCreateRequest_FilterType)),
   prevKv: bool(6),
@@ -213,9 +241,13 @@ export const WatchCreateRequest = message({
 });
 export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
 
+/** Cancels a watch on a stream. */
 export const WatchCancelRequest = message({ watchId: int64(1) });
+
+/** Requests a progress notification for all watches of a stream. */
 export const WatchProgressRequest = message({});
 
+/** Response of `Watch/Watch`. */
 export const WatchResponse = message({
   header,
   /** -1: all watches of the stream. */
@@ -231,6 +263,7 @@ export const WatchResponse = message({
 });
 export type WatchResponse = MessageOf<typeof WatchResponse>;
 
+/** Request of `Lease/LeaseGrant`. */
 export const LeaseGrantRequest = message({
   /** Seconds. */
   TTL: int64(1),
@@ -239,6 +272,7 @@ export const LeaseGrantRequest = message({
 });
 export type LeaseGrantRequest = MessageOf<typeof LeaseGrantRequest>;
 
+/** Response of `Lease/LeaseGrant`. */
 export const LeaseGrantResponse = message({
   header,
   ID: int64(2),
@@ -247,13 +281,19 @@ export const LeaseGrantResponse = message({
 });
 export type LeaseGrantResponse = MessageOf<typeof LeaseGrantResponse>;
 
+/** Request of `Lease/LeaseRevoke`. */
 export const LeaseRevokeRequest = message({ ID: int64(1) });
 export type LeaseRevokeRequest = MessageOf<typeof LeaseRevokeRequest>;
+
+/** Response of `Lease/LeaseRevoke`. */
 export const LeaseRevokeResponse = message({ header });
 export type LeaseRevokeResponse = MessageOf<typeof LeaseRevokeResponse>;
+
+/** Request of `Lease/LeaseKeepAlive`. */
 export const LeaseKeepAliveRequest = message({ ID: int64(1) });
 export type LeaseKeepAliveRequest = MessageOf<typeof LeaseKeepAliveRequest>;
 
+/** Response of `Lease/LeaseKeepAlive`. */
 export const LeaseKeepAliveResponse = message({
   header,
   ID: int64(2),
@@ -262,9 +302,11 @@ export const LeaseKeepAliveResponse = message({
 });
 export type LeaseKeepAliveResponse = MessageOf<typeof LeaseKeepAliveResponse>;
 
+/** Request of `Lease/LeaseTimeToLive`. */
 export const LeaseTimeToLiveRequest = message({ ID: int64(1), keys: bool(2) });
 export type LeaseTimeToLiveRequest = MessageOf<typeof LeaseTimeToLiveRequest>;
 
+/** Response of `Lease/LeaseTimeToLive`. */
 export const LeaseTimeToLiveResponse = message({
   header,
   ID: int64(2),
@@ -275,16 +317,21 @@ export const LeaseTimeToLiveResponse = message({
 });
 export type LeaseTimeToLiveResponse = MessageOf<typeof LeaseTimeToLiveResponse>;
 
+/** Request of `Lease/LeaseLeases`. */
 export const LeaseLeasesRequest = message({});
 export type LeaseLeasesRequest = MessageOf<typeof LeaseLeasesRequest>;
+
+/** One lease of a `LeaseLeasesResponse`. */
 export const LeaseStatus = message({ ID: int64(1) });
 
+/** Response of `Lease/LeaseLeases`. */
 export const LeaseLeasesResponse = message({
   header,
   leases: repeated(nested(2, () => LeaseStatus)),
 });
 export type LeaseLeasesResponse = MessageOf<typeof LeaseLeasesResponse>;
 
+/** One member of a `MemberListResponse`. */
 export const Member = message({
   ID: uint64(1),
   name: text(2),
@@ -293,26 +340,38 @@ export const Member = message({
   isLearner: bool(5),
 });
 
+/** Request of `Cluster/MemberList`. */
 export const MemberListRequest = message({ linearizable: bool(1) });
 export type MemberListRequest = MessageOf<typeof MemberListRequest>;
+
+/** Response of `Cluster/MemberList`. */
 export const MemberListResponse = message({ header, members: repeated(nested(2, () => Member)) });
 export type MemberListResponse = MessageOf<typeof MemberListResponse>;
 
+/** The types of etcd's alarms. */
 export const AlarmType = { NONE: 0, NOSPACE: 1, CORRUPT: 2 } as const;
 
+/** What an `AlarmRequest` does. */
 export const AlarmRequest_AlarmAction = { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 } as const;
 
+/** Request of `Maintenance/Alarm`. */
 export const AlarmRequest = message({
   action: choice(1, AlarmRequest_AlarmAction),
   memberID: uint64(2),
   alarm: choice(3, AlarmType),
 });
 
+/** An alarm of one member. */
 export const AlarmMember = message({ memberID: uint64(1), alarm: choice(2, AlarmType) });
+
+/** Response of `Maintenance/Alarm`. */
 export const AlarmResponse = message({ header, alarms: repeated(nested(2, () => AlarmMember)) });
+
+/** Request of `Maintenance/Status`. */
 export const StatusRequest = message({});
 export type StatusRequest = MessageOf<typeof StatusRequest>;
 
+/** Response of `Maintenance/Status`. */
 export const StatusResponse = message({
   header,
   /** The version of etcd whose API this is: clients choose by it what they may use. */
@@ -330,17 +389,31 @@ export const StatusResponse = message({
 });
 export type StatusResponse = MessageOf<typeof StatusResponse>;
 
+/** Request of `Maintenance/Defragment`. */
 export const DefragmentRequest = message({});
+
+/** Response of `Maintenance/Defragment`. */
 export const DefragmentResponse = message({ header });
+
+/** Request of `Maintenance/MoveLeader`. */
 export const MoveLeaderRequest = message({ targetID: uint64(1) });
 export type MoveLeaderRequest = MessageOf<typeof MoveLeaderRequest>;
+
+/** Response of `Maintenance/MoveLeader`. */
 export const MoveLeaderResponse = message({ header });
 export type MoveLeaderResponse = MessageOf<typeof MoveLeaderResponse>;
+
+/** Request of `Maintenance/Hash`. */
 export const HashRequest = message({});
+
+/** Response of `Maintenance/Hash`. */
 export const HashResponse = message({ header, hash: uint32(2) });
+
+/** Request of `Maintenance/HashKV`. */
 export const HashKVRequest = message({ revision: int64(1) });
 export type HashKVRequest = MessageOf<typeof HashKVRequest>;
 
+/** Response of `Maintenance/HashKV`. */
 export const HashKVResponse = message({
   header,
   hash: uint32(2),
@@ -349,9 +422,13 @@ export const HashKVResponse = message({
 });
 export type HashKVResponse = MessageOf<typeof HashKVResponse>;
 
+/** Request of `Auth/AuthStatus`. */
 export const AuthStatusRequest = message({});
+
+/** Response of `Auth/AuthStatus`. */
 export const AuthStatusResponse = message({ header, enabled: bool(2), authRevision: uint64(3) });
 
+/** Request of `Auth/Authenticate`. */
 export const AuthenticateRequest = message({
   name: text(1),
   /** A JSON Web Token. */
@@ -359,12 +436,14 @@ export const AuthenticateRequest = message({
 });
 export type AuthenticateRequest = MessageOf<typeof AuthenticateRequest>;
 
+/** Response of `Auth/Authenticate`. */
 export const AuthenticateResponse = message({ header, token: text(2) });
 export type AuthenticateResponse = MessageOf<typeof AuthenticateResponse>;
 
-/** grpc.health.v1 */
+/** Request of `grpc.health.v1.Health/Check`. */
 export const HealthCheckRequest = message({ service: text(1) });
 
+/** The result of a health check. */
 export const HealthCheckResponse_ServingStatus = {
   UNKNOWN: 0,
   SERVING: 1,
@@ -372,6 +451,7 @@ export const HealthCheckResponse_ServingStatus = {
   SERVICE_UNKNOWN: 3,
 } as const;
 
+/** Response of `grpc.health.v1.Health/Check`. */
 export const HealthCheckResponse = message({
   status: choice(1, HealthCheckResponse_ServingStatus),
 });

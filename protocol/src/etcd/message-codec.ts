@@ -23,6 +23,7 @@ export interface FieldSchema {
   readonly oneof?: string;
 }
 
+/** The codec of one field of a message. */
 export interface Field<T> {
   readonly describe: (name: string) => readonly FieldSchema[];
   /** Its value in a message that was sent without it. */
@@ -35,6 +36,7 @@ export interface Field<T> {
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** The codec of a message, in the Protocol Buffers binary format. */
 export interface Message<T> {
   encode(message: T): Uint8Array;
   /** @param partsMax messages and packed numbers, which take much more memory than their bytes */
@@ -68,6 +70,7 @@ function scalar<T>({ absent, wireType, read, write, ...schema }: Kind<T>) {
   };
 }
 
+/** An `int64` field with the given field number. */
 export const int64: (number: number) => Field<bigint> = scalar({
   type: "int64",
   absent: 0n,
@@ -76,6 +79,7 @@ export const int64: (number: number) => Field<bigint> = scalar({
   write: (writer, value) => writer.int64(value),
 });
 
+/** A `uint64` field with the given field number. */
 export const uint64: (number: number) => Field<bigint> = scalar({
   type: "uint64",
   absent: 0n,
@@ -84,6 +88,7 @@ export const uint64: (number: number) => Field<bigint> = scalar({
   write: (writer, value) => writer.uint64(value),
 });
 
+/** A `uint32` field with the given field number. */
 export const uint32: (number: number) => Field<number> = scalar({
   type: "uint32",
   absent: 0,
@@ -92,6 +97,7 @@ export const uint32: (number: number) => Field<number> = scalar({
   write: (writer, value) => writer.uint32(value),
 });
 
+/** A `bool` field with the given field number. */
 export const bool: (number: number) => Field<boolean> = scalar({
   type: "bool",
   absent: false,
@@ -100,6 +106,7 @@ export const bool: (number: number) => Field<boolean> = scalar({
   write: (writer, value) => writer.bool(value),
 });
 
+/** A `string` field with the given field number. */
 export const text: (number: number) => Field<string> = scalar({
   type: "string",
   absent: "",
@@ -108,6 +115,7 @@ export const text: (number: number) => Field<string> = scalar({
   write: (writer, value) => writer.string(value),
 });
 
+/** A `bytes` field with the given field number. */
 export function bytes(number: number): Field<Uint8Array> {
   return {
     ...scalar({
@@ -121,7 +129,7 @@ export function bytes(number: number): Field<Uint8Array> {
   };
 }
 
-/** One of the numbers in `values`. Those of newer versions pass, too. */
+/** An enum field. Unknown values, such as those of newer versions, are accepted. */
 export function choice<T extends number>(
   number: number,
   values: Readonly<Record<string, T>>,
@@ -232,6 +240,7 @@ const SPARE_BYTES_MAX = 2 * 1024 * 1024;
 
 type Values<F> = { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never };
 
+/** Defines a message by its fields, and returns its codec. */
 export function message<F extends Fields>(definition: F): Message<Values<F>> {
   const fields = Object.entries(definition as Readonly<Record<string, Field<unknown>>>);
   const absent = Object.fromEntries(fields.map(([name, field]) => [name, field.absent]));

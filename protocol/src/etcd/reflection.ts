@@ -52,6 +52,7 @@ const Method = message({
   serverStreams: bool(6),
 });
 const Service = message({ name, methods: repeated(nested(2, () => Method)) });
+/** The subset of `google.protobuf.FileDescriptorProto` that reflection needs. */
 export const FileDescriptor = message({
   name,
   package: text(2),
@@ -63,6 +64,7 @@ export const FileDescriptor = message({
 });
 export type FileDescriptor = MessageOf<typeof FileDescriptor>;
 
+/** Request of `ServerReflection/ServerReflectionInfo`. */
 export const ReflectionRequest = message({
   request: oneof({ file: text(3), symbol: text(4), services: text(7) }),
 });
@@ -71,6 +73,7 @@ export type ReflectionRequest = MessageOf<typeof ReflectionRequest>;
 const Files = message({ files: repeated(nested(1, () => FileDescriptor)) });
 const Services = message({ services: repeated(nested(1, () => Named)) });
 const Failure = message({ code: uint32(1), text: text(2) });
+/** Response of `ServerReflection/ServerReflectionInfo`. */
 export const ReflectionResponse = message({
   request: nested(2, () => ReflectionRequest),
   response: oneof({
@@ -81,6 +84,7 @@ export const ReflectionResponse = message({
 });
 export type ReflectionResponse = MessageOf<typeof ReflectionResponse>;
 
+/** The request and response types of a gRPC method. */
 export interface Signature {
   readonly codecs: readonly [request: object, response: object];
   readonly streams: "nothing" | "responses" | "both";

@@ -1,9 +1,9 @@
-/** Who watches what on each member: answer to `GET /v1/cluster/watches`. */
+/** The open watches of each member: the response to `GET /v1/cluster/watches`. */
 import Type from "typebox";
 import type { JsonKey } from "./keys.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
-/** Groups that a member tells of; those that are furthest behind come first. */
+/** Maximum number of groups that a member reports. Those furthest behind come first. */
 export const WATCH_GROUPS_MAX = 100;
 
 /** All watches of one client for the same keys. */
@@ -13,20 +13,22 @@ export interface WatchGroup {
   /** The key `start`, all keys that begin with it, or those from `start` to before `end`. */
   readonly keys: "key" | "prefix" | "range";
   readonly start: JsonKey;
-  /** Of a range; empty: to the last key. */
+  /** Exclusive end of a range. Empty means no upper bound. */
   readonly end?: JsonKey;
   readonly watches: number;
-  /** Revisions that the slowest of them has yet to be told of. */
+  /** Revisions that haven't been sent to the slowest watch yet. */
   readonly behind: number;
 }
 
+/** The watches of one member. */
 export interface MemberWatches {
   readonly name: string;
-  /** All, also those that `groups` leaves out. */
+  /** Total number of watches, including those that `groups` omits. */
   readonly open: number;
   readonly groups: readonly WatchGroup[];
 }
 
+/** Response to `GET /v1/cluster/watches`. */
 export interface ClusterWatches {
   readonly members: readonly MemberWatches[];
   /** Members that didn't respond, and why. */
@@ -38,6 +40,7 @@ const keyField = Type.Object({
   keyBase64: Type.Optional(Type.String()),
 });
 
+/** JSON schema of {@link ClusterWatches}. */
 export const clusterWatchesSchema: JsonSchema<ClusterWatches> = schemaOf<ClusterWatches>()(
   Type.Object(
     {
@@ -56,7 +59,7 @@ export const clusterWatchesSchema: JsonSchema<ClusterWatches> = schemaOf<Cluster
               start: keyField,
               end: Type.Optional(keyField),
               watches: Type.Integer(),
-              behind: Type.Integer({ description: "Revisions that the slowest wasn't told of" }),
+              behind: Type.Integer({ description: "Revisions not yet sent to the slowest watch" }),
             }),
             { description: "By client and keys; the furthest behind come first" },
           ),

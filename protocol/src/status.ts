@@ -1,10 +1,10 @@
-/** Answers of the routes that operators and probes use: status, state hash, health. */
+/** Responses of the routes for operators and probes: a node's status, state hash and health. */
 import Type from "typebox";
 import type { NodeRole } from "./cluster.ts";
 import type { JsonKey } from "./keys.ts";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
-/** Where a node is in its life. */
+/** A node's lifecycle phase. */
 export type NodePhase =
   | "blank"
   | "starting"
@@ -12,7 +12,7 @@ export type NodePhase =
   | "draining"
   | "removed"
   | "corrupt"
-  /** Its program is older than its data; the data is whole. */
+  /** A newer version wrote its data. The data is intact. */
   | "incompatible";
 
 const phaseField = Type.Union([
@@ -40,7 +40,7 @@ const pendingChangeField = Type.Object({
   awaited: Type.Array(Type.String(), { description: "Members that can't follow yet" }),
 });
 
-/** A key that values are encrypted with, and who needs it. */
+/** A key that values are encrypted with, and the members that need it. */
 export interface EncryptionKey {
   readonly id: string;
   /** Names of the members that may need it, or that are unreachable. Empty: it can be deleted. */
@@ -56,11 +56,11 @@ export interface UnreadableValue extends JsonKey {
 /** The encryption keys of the cluster, as its leader knows them. */
 export interface EncryptionStatus {
   readonly keys: readonly EncryptionKey[];
-  /** Keys whose values have the present encryption key. null: re-encryption hasn't begun. */
+  /** Keys whose values use the current encryption key. null: re-encryption hasn't begun. */
   readonly reencryptedKeys: number | null;
   /** Current values are done. The history before this revision still needs older keys. */
   readonly historyRevision: number | null;
-  /** Set while a value keeps a rotation from going on. */
+  /** Set while a value blocks a key rotation. */
   readonly unreadable?: UnreadableValue;
 }
 const encryptionField = Type.Object(
@@ -86,19 +86,19 @@ const encryptionField = Type.Object(
           keyBase64: Type.Optional(Type.String()),
           reason: Type.String({ description: "Why it can't be decrypted" }),
         },
-        { description: "The value that keeps a rotation from going on" },
+        { description: "The value that blocks a key rotation" },
       ),
     ),
   },
-  { description: "Encryption keys and who needs them; the leader's response only" },
+  { description: "Encryption keys and the members that need them; only in the leader's response" },
 );
 
 const keysField = Type.Integer({ description: "Keys that exist" });
 const sealingKeyField = Type.Union([Type.String(), Type.Null()], {
-  description: "Id of the key that new values are encrypted with",
+  description: "ID of the key that new values are encrypted with",
 });
 const pendingChangesField = Type.Array(pendingChangeField, {
-  description: "Upgrades and key rotations that wait for members; the leader's response only",
+  description: "Upgrades and key rotations that wait for members; only in the leader's response",
 });
 
 /** A reason why a node rejects or fails writes. It clears by itself when the cause is gone. */
@@ -127,7 +127,7 @@ const alarmsField = Type.Array(
   { description: "Why writes fail on this node; omitted if there is no alarm" },
 );
 
-/** Answer to `GET /v1/status`: this node, with its effective configuration, secrets masked. */
+/** Response to `GET /v1/status`: this node, with its effective configuration, secrets masked. */
 export interface NodeStatus {
   readonly name: string;
   readonly version: string;
@@ -135,7 +135,7 @@ export interface NodeStatus {
   readonly uptimeSeconds: number;
   /** null while blank. */
   readonly clusterId: string | null;
-  /** A cluster names it to admit this node. A blank node has a new one after each start. */
+  /** Identifies this node when it is added. A blank node has a new one after each start. */
   readonly incarnation: string;
   readonly logBytes: number;
   readonly stateBytes: number;
@@ -144,21 +144,23 @@ export interface NodeStatus {
   readonly compactRevision: number;
   /** Feature version that the whole cluster uses. */
   readonly featureVersion: number;
-  /** Highest feature version that this node's program supports. */
+  /** Highest feature version that this node's binary supports. */
   readonly featureVersionSupported: number;
-  /** Id of the key that the cluster encrypts new values with; null while it isn't known. */
+  /** ID of the key that the cluster encrypts new values with; null while it isn't known. */
   readonly sealingKey: string | null;
-  /** On the leader's response only; else empty. */
+  /** On only in the leader's response; else empty. */
   readonly pendingChanges: readonly PendingChange[];
-  /** On the leader's response only. */
+  /** On only in the leader's response. */
   readonly encryption?: EncryptionStatus;
-  /** When the first of the node's certificates expires, RFC 3339. Left out without TLS. */
+  /** When the first of the node's certificates expires, RFC 3339. Omitted without TLS. */
   readonly certificateNotAfter?: string;
   /** Why writes fail on this node. Omitted if there is no alarm. */
   readonly alarms?: readonly Alarm[];
   /** Setting path → value, as the configuration reference names them. */
   readonly config: { readonly [setting: string]: unknown };
 }
+
+/** JSON schema of {@link NodeStatus}. */
 export const nodeStatusSchema: JsonSchema<NodeStatus> = schemaOf<NodeStatus>()(
   Type.Object(
     {
@@ -167,7 +169,9 @@ export const nodeStatusSchema: JsonSchema<NodeStatus> = schemaOf<NodeStatus>()(
       phase: phaseField,
       uptimeSeconds: Type.Number(),
       clusterId: Type.Union([Type.String(), Type.Null()]),
-      incarnation: Type.String({ description: "Named by the cluster that admits this node" }),
+      incarnation: Type.String({
+        description: "Identifies this node when it is added",
+      }),
       logBytes: Type.Integer(),
       stateBytes: Type.Integer(),
       keys: keysField,
@@ -194,11 +198,13 @@ export const nodeStatusSchema: JsonSchema<NodeStatus> = schemaOf<NodeStatus>()(
   ),
 );
 
-/** How the values of a node are encrypted, and how far a rotation is. */
+/** How the values of a node are encrypted, and the progress of a key rotation. */
 export type ValueEncryption = Pick<
   NodeStatus,
   "keys" | "sealingKey" | "pendingChanges" | "encryption"
 >;
+
+/** JSON schema of {@link ValueEncryption}. */
 export const valueEncryptionSchema: JsonSchema<ValueEncryption> = schemaOf<ValueEncryption>()(
   Type.Object({
     keys: keysField,
@@ -208,7 +214,7 @@ export const valueEncryptionSchema: JsonSchema<ValueEncryption> = schemaOf<Value
   }),
 );
 
-/** Answer to `GET /v1/maintenance/hash`: equal hashes at equal indexes are equal states. */
+/** Response to `GET /v1/maintenance/hash`: equal hashes at equal indexes are equal states. */
 export interface StateHash {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
@@ -218,6 +224,8 @@ export interface StateHash {
   /** Rolling CRC-32 of every effect since bootstrap, 8 hexadecimal digits. */
   readonly hash: string;
 }
+
+/** JSON schema of {@link StateHash}. */
 export const stateHashSchema: JsonSchema<StateHash> = schemaOf<StateHash>()(
   Type.Object(
     {
@@ -236,20 +244,22 @@ export const stateHashSchema: JsonSchema<StateHash> = schemaOf<StateHash>()(
 export interface HealthCheck {
   readonly name: string;
   readonly ok: boolean;
-  /** Why not, or a metric; may be empty. */
+  /** The reason for a failure, or a measurement. May be empty. */
   readonly detail: string;
 }
 const healthChecksField = Type.Array(
   Type.Object({ name: Type.String(), ok: Type.Boolean(), detail: Type.String() }),
 );
 
-/** Answer to `GET /livez` and `GET /startupz`; 503 when `ok` is false. */
+/** Response to `GET /livez` and `GET /startupz`; 503 when `ok` is false. */
 export interface Health {
   readonly ok: boolean;
   readonly node: string;
   /** With `?verbose`. */
   readonly checks?: readonly HealthCheck[];
 }
+
+/** JSON schema of {@link Health}. */
 export const healthSchema: JsonSchema<Health> = schemaOf<Health>()(
   Type.Object(
     { ok: Type.Boolean(), node: Type.String(), checks: Type.Optional(healthChecksField) },
@@ -257,7 +267,7 @@ export const healthSchema: JsonSchema<Health> = schemaOf<Health>()(
   ),
 );
 
-/** Answer to `GET /readyz`; 503 when not ready. Needs no token, so that balancers can use it. */
+/** Response to `GET /readyz`; 503 when not ready. Needs no token, so that balancers can use it. */
 export interface Readiness {
   readonly ready: boolean;
   /** Name of the node that responds. */
@@ -271,6 +281,8 @@ export interface Readiness {
   /** With `?verbose`. */
   readonly checks?: readonly HealthCheck[];
 }
+
+/** JSON schema of {@link Readiness}. */
 export const readinessSchema: JsonSchema<Readiness> = schemaOf<Readiness>()(
   Type.Object(
     {

@@ -1,59 +1,61 @@
-/** The recent past of the members, from their own stats: what the console draws. */
+/** The members' recent metrics, which the console charts: `GET /v1/cluster/history`. */
 import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";
 
-/** What is kept of each moment. A metric of a whole span, such as a percentile, is of that span. */
+/** The metrics that are recorded. A rate or percentile covers one interval. */
 export const metricNames = [
-  /** Requests per second, by what they ask for. */
+  /** Requests per second, by type. */
   "reads",
   "writes",
   "transactions",
-  /** Of requests that write, in milliseconds. */
+  /** Latency of writes, in milliseconds. */
   "writeMedianMs",
   "writeP99Ms",
-  /** Until the log is durable, in milliseconds. */
+  /** Latency of log syncs, in milliseconds. */
   "syncP99Ms",
   "memoryBytes",
-  /** Of the log and the state. */
+  /** Size of the log and the state. */
   "diskBytes",
 ] as const;
+/** One of {@link metricNames}. */
 export type MetricName = (typeof metricNames)[number];
 
-/** Lengths of the spans that nodes keep: for an hour, for a day and for two weeks. */
+/** The sampling intervals, which are kept for an hour, a day and two weeks. */
 export const spanLengthsMs = [5_000, 120_000, 1_800_000] as const;
 
-/** Spans of one length, the oldest first. */
+/** Samples at one interval, oldest first. */
 export interface MetricSeries {
+  /** Length of each interval, in milliseconds. */
   readonly everyMs: number;
-  /** End of each span, in milliseconds since 1970. */
+  /** End of each interval, as Unix time in milliseconds. */
   readonly at: readonly number[];
-  /** null: nothing happened that could be measured. */
+  /** One value for each interval; null if there was nothing to measure. */
   readonly stats: Readonly<Record<MetricName, readonly (number | null)[]>>;
 }
 
-/** Who led from a moment on, as a member saw it. */
+/** A change of leader, as one member saw it. */
 export interface LeaderChange {
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly at: number;
   readonly term: number;
-  /** null: nobody. */
+  /** Name of the new leader; null if there was none. */
   readonly leader: string | null;
 }
 
-/** What a member tells of itself. */
+/** One member's status and recent metrics. */
 export interface MemberHistory {
   readonly name: string;
   readonly version: string;
   readonly phase: string;
   readonly keys: number;
   readonly appliedIndex: number;
-  /** Of the volume; null while it isn't known. */
+  /** Free and total space of the data volume; null if unknown. */
   readonly volume: { readonly freeBytes: number; readonly sizeBytes: number } | null;
   readonly series: MetricSeries;
   readonly leaders: readonly LeaderChange[];
 }
 
-/** Answer to `GET /v1/cluster/history`. */
+/** Response to `GET /v1/cluster/history`. */
 export interface ClusterHistory {
   readonly members: readonly MemberHistory[];
   /** Members that didn't respond, and why. */
@@ -72,13 +74,14 @@ const statsField = Type.Object({
   diskBytes: numbers,
 });
 
+/** JSON schema of {@link ClusterHistory}. */
 export const clusterHistorySchema: JsonSchema<ClusterHistory> = schemaOf<ClusterHistory>()(
   Type.Object(
     {
       members: Type.Array(
         Type.Object({
           name: Type.String(),
-          version: Type.String({ description: "Of KVCluster" }),
+          version: Type.String({ description: "Version of KVCluster" }),
           phase: Type.String(),
           keys: Type.Integer(),
           appliedIndex: Type.Integer(),
@@ -87,13 +90,13 @@ export const clusterHistorySchema: JsonSchema<ClusterHistory> = schemaOf<Cluster
             Type.Null(),
           ]),
           series: Type.Object({
-            everyMs: Type.Integer({ description: "Length of each span" }),
-            at: Type.Array(Type.Number(), { description: "Ends of the spans, ms since 1970" }),
+            everyMs: Type.Integer({ description: "Length of each interval, in milliseconds" }),
+            at: Type.Array(Type.Number(), { description: "End of each interval, in Unix ms" }),
             stats: statsField,
           }),
           leaders: Type.Array(
             Type.Object({
-              at: Type.Number({ description: "Milliseconds since 1970" }),
+              at: Type.Number({ description: "Unix time in milliseconds" }),
               term: Type.Integer(),
               leader: Type.Union([Type.String(), Type.Null()]),
             }),
