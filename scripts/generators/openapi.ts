@@ -41,7 +41,7 @@ function permissionOf({ access, method }: Route): string {
   if (access !== "token") return `Requires the verb \`${access}\`.`;
   return method === "GET"
     ? "Requires a token with any grant."
-    : "Requires `read` on every key that it reads and `write` on every key that it changes, in both branches.";
+    : "Requires `read` on the keys it reads and `write` on those it changes, in both branches.";
 }
 
 function operationOf(app: FastifyInstance, route: Route): FastifySchema {
