@@ -134,10 +134,10 @@ components:
                 description: Revision of the last change
               createRevision:
                 type: integer
-                description: Revision at which it came into being
+                description: Revision at which it was created
               version:
                 type: integer
-                description: Changes since it came into being, from 1
+                description: Number of writes since it was created, from 1
               lease:
                 type: string
                 description: ID of its lease, if it has one
@@ -212,7 +212,7 @@ components:
                   lease:
                     type: string
                     pattern: ^([0-9]{1,20}|kept)$
-                    description: "Lease with which the key is deleted; kept: the one that it has. Default: none"
+                    description: ID of the lease to attach the key to, or `kept` to keep its current lease
                 additionalProperties: false
               - type: object
                 required:
@@ -231,32 +231,6 @@ components:
           minItems: 1
           description: Each key at most once
       title: BatchRequest
-      additionalProperties: false
-    CompactResponse:
-      type: object
-      required:
-        - revision
-        - compactRevision
-      properties:
-        revision:
-          type: integer
-          minimum: 0
-          description: The store's revision
-        compactRevision:
-          type: integer
-          description: The oldest revision that can be read
-      title: CompactResponse
-    CompactRequest:
-      type: object
-      required:
-        - revision
-      properties:
-        revision:
-          type: integer
-          minimum: 1
-          maximum: 9007199254740991
-          description: Reads before it respond with 410 afterwards
-      title: CompactRequest
       additionalProperties: false
     TransactionStepResult:
       anyOf:
@@ -288,10 +262,10 @@ components:
                   description: Revision of the last change
                 createRevision:
                   type: integer
-                  description: Revision at which it came into being
+                  description: Revision at which it was created
                 version:
                   type: integer
-                  description: Changes since it came into being, from 1
+                  description: Number of writes since it was created, from 1
                 lease:
                   type: string
                   description: ID of its lease, if it has one
@@ -330,10 +304,10 @@ components:
                     description: Revision of the last change
                   createRevision:
                     type: integer
-                    description: Revision at which it came into being
+                    description: Revision at which it was created
                   version:
                     type: integer
-                    description: Changes since it came into being, from 1
+                    description: Number of writes since it was created, from 1
                   lease:
                     type: string
                     description: ID of its lease, if it has one
@@ -369,10 +343,10 @@ components:
                     description: Revision of the last change
                   createRevision:
                     type: integer
-                    description: Revision at which it came into being
+                    description: Revision at which it was created
                   version:
                     type: integer
-                    description: Changes since it came into being, from 1
+                    description: Number of writes since it was created, from 1
                   lease:
                     type: string
                     description: ID of its lease, if it has one
@@ -380,7 +354,7 @@ components:
             more:
               type: boolean
               const: true
-              description: The limit has left keys out
+              description: The limit cut the result short
         - type: object
           required:
             - type
@@ -397,7 +371,7 @@ components:
               type: array
               items:
                 $ref: "#/components/schemas/TransactionStepResult"
-              description: One for each operation of the branch that was carried out
+              description: One for each operation of the branch that was executed
     TransactionResponse:
       type: object
       required:
@@ -407,7 +381,7 @@ components:
       properties:
         revision:
           type: integer
-          description: Of all effects and all results
+          description: The revision of all changes and all results
         succeeded:
           type: boolean
           description: All comparisons held
@@ -415,7 +389,7 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/TransactionStepResult"
-          description: One for each operation of the branch that was carried out
+          description: One for each operation of the branch that was executed
     TransactionStep:
       anyOf:
         - type: object
@@ -437,10 +411,10 @@ components:
             lease:
               type: string
               pattern: ^([0-9]{1,20}|kept)$
-              description: "Lease with which the key is deleted; kept: the one that it has. Default: none"
+              description: ID of the lease to attach the key to, or `kept` to keep its current lease
             returnPrevious:
               type: boolean
-              description: Answer with what was there before; needs `read`
+              description: Returns the previous value. Requires `read`
           additionalProperties: false
         - type: object
           required:
@@ -457,7 +431,7 @@ components:
               description: The key in base64, when it is not UTF-8
             end:
               type: string
-              description: "Makes it a range up to this key, exclusive; empty: to the last"
+              description: "Makes it a range up to this key, exclusive. Empty: no bound"
             endBase64:
               type: string
             prefix:
@@ -465,7 +439,7 @@ components:
               description: All keys that start with the key
             returnPrevious:
               type: boolean
-              description: Answer with what was there before; needs `read`
+              description: Returns the previous value. Requires `read`
           additionalProperties: false
         - type: object
           required:
@@ -482,7 +456,7 @@ components:
               description: The key in base64, when it is not UTF-8
             end:
               type: string
-              description: "Makes it a range up to this key, exclusive; empty: to the last"
+              description: "Makes it a range up to this key, exclusive. Empty: no bound"
             endBase64:
               type: string
             prefix:
@@ -520,7 +494,7 @@ components:
                         description: The key in base64, when it is not UTF-8
                       end:
                         type: string
-                        description: "Makes it a range up to this key, exclusive; empty: to the last"
+                        description: "Makes it a range up to this key, exclusive. Empty: no bound"
                       endBase64:
                         type: string
                       prefix:
@@ -552,7 +526,7 @@ components:
                         description: The key in base64, when it is not UTF-8
                       end:
                         type: string
-                        description: "Makes it a range up to this key, exclusive; empty: to the last"
+                        description: "Makes it a range up to this key, exclusive. Empty: no bound"
                       endBase64:
                         type: string
                       prefix:
@@ -577,7 +551,7 @@ components:
                             const: <
                           - type: string
                             const: ">"
-                        description: Of a range, it must hold for every key
+                        description: For a range, it must hold for every key
                       operand:
                         type: integer
                         minimum: 0
@@ -597,7 +571,7 @@ components:
                         description: The key in base64, when it is not UTF-8
                       end:
                         type: string
-                        description: "Makes it a range up to this key, exclusive; empty: to the last"
+                        description: "Makes it a range up to this key, exclusive. Empty: no bound"
                       endBase64:
                         type: string
                       prefix:
@@ -616,7 +590,7 @@ components:
                             const: <
                           - type: string
                             const: ">"
-                        description: Of a range, it must hold for every key
+                        description: For a range, it must hold for every key
                       operand:
                         anyOf:
                           - type: integer
@@ -640,7 +614,7 @@ components:
                         description: The key in base64, when it is not UTF-8
                       end:
                         type: string
-                        description: "Makes it a range up to this key, exclusive; empty: to the last"
+                        description: "Makes it a range up to this key, exclusive. Empty: no bound"
                       endBase64:
                         type: string
                       prefix:
@@ -659,17 +633,17 @@ components:
                             const: <
                           - type: string
                             const: ">"
-                        description: Of a range, it must hold for every key
+                        description: For a range, it must hold for every key
                       operand:
                         type: string
                         description: Base64. False for a key that doesn't exist
                     additionalProperties: false
-              description: All are made before anything changes
+              description: Evaluated before anything changes
             success:
               type: array
               items:
                 $ref: "#/components/schemas/TransactionStep"
-              description: Carried out when all comparisons hold. No key may be changed twice
+              description: Executed when all comparisons hold. No key may be changed twice
             failure:
               type: array
               items:
@@ -696,7 +670,7 @@ components:
                     description: The key in base64, when it is not UTF-8
                   end:
                     type: string
-                    description: "Makes it a range up to this key, exclusive; empty: to the last"
+                    description: "Makes it a range up to this key, exclusive. Empty: no bound"
                   endBase64:
                     type: string
                   prefix:
@@ -728,7 +702,7 @@ components:
                     description: The key in base64, when it is not UTF-8
                   end:
                     type: string
-                    description: "Makes it a range up to this key, exclusive; empty: to the last"
+                    description: "Makes it a range up to this key, exclusive. Empty: no bound"
                   endBase64:
                     type: string
                   prefix:
@@ -753,7 +727,7 @@ components:
                         const: <
                       - type: string
                         const: ">"
-                    description: Of a range, it must hold for every key
+                    description: For a range, it must hold for every key
                   operand:
                     type: integer
                     minimum: 0
@@ -773,7 +747,7 @@ components:
                     description: The key in base64, when it is not UTF-8
                   end:
                     type: string
-                    description: "Makes it a range up to this key, exclusive; empty: to the last"
+                    description: "Makes it a range up to this key, exclusive. Empty: no bound"
                   endBase64:
                     type: string
                   prefix:
@@ -792,7 +766,7 @@ components:
                         const: <
                       - type: string
                         const: ">"
-                    description: Of a range, it must hold for every key
+                    description: For a range, it must hold for every key
                   operand:
                     anyOf:
                       - type: integer
@@ -816,7 +790,7 @@ components:
                     description: The key in base64, when it is not UTF-8
                   end:
                     type: string
-                    description: "Makes it a range up to this key, exclusive; empty: to the last"
+                    description: "Makes it a range up to this key, exclusive. Empty: no bound"
                   endBase64:
                     type: string
                   prefix:
@@ -835,17 +809,17 @@ components:
                         const: <
                       - type: string
                         const: ">"
-                    description: Of a range, it must hold for every key
+                    description: For a range, it must hold for every key
                   operand:
                     type: string
                     description: Base64. False for a key that doesn't exist
                 additionalProperties: false
-          description: All are made before anything changes
+          description: Evaluated before anything changes
         success:
           type: array
           items:
             $ref: "#/components/schemas/TransactionStep"
-          description: Carried out when all comparisons hold. No key may be changed twice
+          description: Executed when all comparisons hold. No key may be changed twice
         failure:
           type: array
           items:
@@ -865,7 +839,7 @@ components:
           type: integer
           minimum: 1000
           maximum: 315360000000
-          description: Milliseconds until the lease ends unless it's renewed
+          description: Milliseconds until the lease expires unless it's renewed
       title: LeaseSummary
     LeaseRequest:
       type: object
@@ -876,7 +850,7 @@ components:
           type: integer
           minimum: 1000
           maximum: 315360000000
-          description: Milliseconds until the lease ends unless it's renewed
+          description: Milliseconds until the lease expires unless it's renewed
         id:
           type: string
           pattern: ^[0-9]{1,20}$
@@ -904,7 +878,7 @@ components:
                 type: integer
                 minimum: 1000
                 maximum: 315360000000
-                description: Milliseconds until the lease ends unless it's renewed
+                description: Milliseconds until the lease expires unless it's renewed
             title: LeaseSummary
         next:
           type: string
@@ -927,11 +901,11 @@ components:
           type: integer
           minimum: 1000
           maximum: 315360000000
-          description: Milliseconds until the lease ends unless it's renewed
+          description: Milliseconds until the lease expires unless it's renewed
         remainingMs:
           type: integer
           minimum: 0
-          description: Milliseconds that are left at least, counted from when the request was sent
+          description: Minimum remaining milliseconds, counted from when the request was sent
         keys:
           type: array
           items:
@@ -950,7 +924,7 @@ components:
         remainingMs:
           type: integer
           minimum: 0
-          description: Milliseconds that are left at least, counted from when the request was sent
+          description: Minimum remaining milliseconds, counted from when the request was sent
       title: LeaseRenewal
     ClusterStatus:
       type: object
@@ -1083,10 +1057,10 @@ components:
                 description: Base URL of the HTTP listener
               matchIndex:
                 type: integer
-                description: Highest index known durable there; the leader's response only
+                description: Highest durable log index; only in the leader's response
               healthy:
                 type: boolean
-                description: Heard from lately; the leader's response only
+                description: Responded recently; only in the leader's response
       title: ClusterStatus
     NodeIdentity:
       type: object
@@ -1227,10 +1201,10 @@ components:
                 description: Base URL of the HTTP listener
               matchIndex:
                 type: integer
-                description: Highest index known durable there; the leader's response only
+                description: Highest durable log index; only in the leader's response
               healthy:
                 type: boolean
-                description: Heard from lately; the leader's response only
+                description: Responded recently; only in the leader's response
       title: MemberList
     AddMemberResponse:
       type: object
@@ -1393,7 +1367,7 @@ components:
             - type: string
               pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
               description: A DNS label
-          description: Id or name of a voter
+          description: ID or name of a voter
       title: TransferBody
       additionalProperties: false
     ClusterWatches:
@@ -1459,7 +1433,7 @@ components:
                       type: integer
                     behind:
                       type: integer
-                      description: Revisions that the slowest wasn't told of
+                      description: Revisions not yet sent to the slowest watch
                 description: By client and keys; the furthest behind come first
         silent:
           type: array
@@ -1545,7 +1519,7 @@ components:
                         description: Since the node started
                       lost:
                         type: integer
-                        description: Entries that found no room
+                        description: Entries that were dropped
                       isFailing:
                         type: boolean
                         description: It can't be written now
@@ -1567,7 +1541,7 @@ components:
                                 type: string
                           - type: "null"
                   - type: "null"
-                description: "null: there is none"
+                description: null if disabled
               values:
                 type: object
                 required:
@@ -1582,7 +1556,7 @@ components:
                     anyOf:
                       - type: string
                       - type: "null"
-                    description: Id of the key that new values are encrypted with
+                    description: ID of the key that new values are encrypted with
                   pendingChanges:
                     type: array
                     items:
@@ -1606,7 +1580,7 @@ components:
                           items:
                             type: string
                           description: Members that can't follow yet
-                    description: Upgrades and key rotations that wait for members; the leader's response only
+                    description: Upgrades and key rotations that wait for members; only in the leader's response
                   encryption:
                     type: object
                     required:
@@ -1651,8 +1625,8 @@ components:
                           reason:
                             type: string
                             description: Why it can't be decrypted
-                        description: The value that keeps a rotation from going on
-                    description: Encryption keys and who needs them; the leader's response only
+                        description: The value that blocks a key rotation
+                    description: Encryption keys and the members that need them; only in the leader's response
               clients:
                 type: array
                 items:
@@ -1677,27 +1651,27 @@ components:
                       properties:
                         requestsPerSecond:
                           type: integer
-                          description: Requests a second; as many may come at once
+                          description: Requests per second. The burst size is the same
                           minimum: 1
                           maximum: 1000000000
                         bytesPerSecond:
                           type: integer
-                          description: Bytes a second, of request bodies and answers. Watches don't count
+                          description: Bytes per second of request and response bodies. Watches don't count
                           minimum: 1
                           maximum: 1000000000
                         requestsInFlight:
                           type: integer
-                          description: Requests that have no response yet
+                          description: Concurrent requests
                           minimum: 1
                           maximum: 1000000000
                         watches:
                           type: integer
-                          description: Watches that are open
+                          description: Open watches
                           minimum: 1
                           maximum: 1000000000
                         leases:
                           type: integer
-                          description: Leases that were created there, one for each write with `ttl`
+                          description: Leases created through this node, including one for each write with `ttl`
                           minimum: 1
                           maximum: 1000000000
                       description: How much of each node one client may use
@@ -1708,13 +1682,13 @@ components:
                       type: integer
                     leases:
                       type: integer
-                      description: Created there; some may have ended
+                      description: Created through this node; some may have expired
                     requestsServed:
                       type: integer
-                      description: Since the node knows the client
+                      description: Since the node first saw the client
                     bytesServed:
                       type: integer
-                      description: Of request bodies and answers
+                      description: Of request bodies and responses
                     rejected:
                       type: integer
                       description: Requests over a limit
@@ -1757,7 +1731,7 @@ components:
                 type: string
               version:
                 type: string
-                description: Of KVCluster
+                description: Version of KVCluster
               phase:
                 type: string
               keys:
@@ -1785,12 +1759,12 @@ components:
                 properties:
                   everyMs:
                     type: integer
-                    description: Length of each span
+                    description: Length of each interval, in milliseconds
                   at:
                     type: array
                     items:
                       type: number
-                    description: Ends of the spans, ms since 1970
+                    description: End of each interval, in Unix ms
                   stats:
                     type: object
                     required:
@@ -1862,7 +1836,7 @@ components:
                   properties:
                     at:
                       type: number
-                      description: Milliseconds since 1970
+                      description: Unix time in milliseconds
                     term:
                       type: integer
                     leader:
@@ -1899,7 +1873,7 @@ components:
         expiresAt:
           type: string
           format: date-time
-          description: When the token ends
+          description: When the token expires
         grants:
           type: array
           items:
@@ -1924,33 +1898,33 @@ components:
                 minItems: 1
                 maxItems: 16
             additionalProperties: false
-          description: Its own and those of the policies that match it
+          description: The token's own grants and those of matching policies
         limits:
           type: object
           properties:
             requestsPerSecond:
               type: integer
-              description: Requests a second; as many may come at once
+              description: Requests per second. The burst size is the same
               minimum: 1
               maximum: 1000000000
             bytesPerSecond:
               type: integer
-              description: Bytes a second, of request bodies and answers. Watches don't count
+              description: Bytes per second of request and response bodies. Watches don't count
               minimum: 1
               maximum: 1000000000
             requestsInFlight:
               type: integer
-              description: Requests that have no response yet
+              description: Concurrent requests
               minimum: 1
               maximum: 1000000000
             watches:
               type: integer
-              description: Watches that are open
+              description: Open watches
               minimum: 1
               maximum: 1000000000
             leases:
               type: integer
-              description: Leases that were created there, one for each write with `ttl`
+              description: Leases created through this node, including one for each write with `ttl`
               minimum: 1
               maximum: 1000000000
           description: How much of each node one client may use
@@ -2012,33 +1986,33 @@ components:
                 properties:
                   requestsPerSecond:
                     type: integer
-                    description: Requests a second; as many may come at once
+                    description: Requests per second. The burst size is the same
                     minimum: 1
                     maximum: 1000000000
                   bytesPerSecond:
                     type: integer
-                    description: Bytes a second, of request bodies and answers. Watches don't count
+                    description: Bytes per second of request and response bodies. Watches don't count
                     minimum: 1
                     maximum: 1000000000
                   requestsInFlight:
                     type: integer
-                    description: Requests that have no response yet
+                    description: Concurrent requests
                     minimum: 1
                     maximum: 1000000000
                   watches:
                     type: integer
-                    description: Watches that are open
+                    description: Open watches
                     minimum: 1
                     maximum: 1000000000
                   leases:
                     type: integer
-                    description: Leases that were created there, one for each write with `ttl`
+                    description: Leases created through this node, including one for each write with `ttl`
                     minimum: 1
                     maximum: 1000000000
                 description: How much of each node one client may use
               warning:
                 type: string
-                description: Why the policy matches nobody
+                description: Why the policy can't match
         keys:
           type: array
           items:
@@ -2084,7 +2058,7 @@ components:
                 description: "UTF-8; empty: every key"
               keys:
                 type: integer
-                description: Keys that may exist
+                description: Maximum number of keys
                 minimum: 0
               bytes:
                 type: integer
@@ -2102,6 +2076,32 @@ components:
                     type: integer
           description: How much may be stored under each prefix
       title: AccessRules
+    CompactResponse:
+      type: object
+      required:
+        - revision
+        - compactRevision
+      properties:
+        revision:
+          type: integer
+          minimum: 0
+          description: The store's revision
+        compactRevision:
+          type: integer
+          description: The oldest revision that can be read
+      title: CompactResponse
+    CompactRequest:
+      type: object
+      required:
+        - revision
+      properties:
+        revision:
+          type: integer
+          minimum: 1
+          maximum: 9007199254740991
+          description: Afterwards, reads of earlier revisions fail with 410
+      title: CompactRequest
+      additionalProperties: false
     NodeStatus:
       type: object
       required:
@@ -2151,7 +2151,7 @@ components:
             - type: "null"
         incarnation:
           type: string
-          description: Named by the cluster that admits this node
+          description: Identifies this node when it is added
         logBytes:
           type: integer
         stateBytes:
@@ -2173,7 +2173,7 @@ components:
           anyOf:
             - type: string
             - type: "null"
-          description: Id of the key that new values are encrypted with
+          description: ID of the key that new values are encrypted with
         pendingChanges:
           type: array
           items:
@@ -2197,7 +2197,7 @@ components:
                 items:
                   type: string
                 description: Members that can't follow yet
-          description: Upgrades and key rotations that wait for members; the leader's response only
+          description: Upgrades and key rotations that wait for members; only in the leader's response
         encryption:
           type: object
           required:
@@ -2242,8 +2242,8 @@ components:
                 reason:
                   type: string
                   description: Why it can't be decrypted
-              description: The value that keeps a rotation from going on
-          description: Encryption keys and who needs them; the leader's response only
+              description: The value that blocks a key rotation
+          description: Encryption keys and the members that need them; only in the leader's response
         certificateNotAfter:
           type: string
           description: When the first of the node's certificates expires; omitted without TLS
@@ -2946,59 +2946,11 @@ paths:
             application/problem+json:
               schema:
                 $ref: "#/components/schemas/Problem"
-  /v1/compact:
-    post:
-      operationId: postV1Compact
-      summary: Discard the history before a revision
-      description: Requires the verb `admin`.
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: "#/components/schemas/CompactRequest"
-      parameters:
-        - schema:
-            type: integer
-            minimum: 1
-          in: query
-          name: timeout
-          required: false
-          description: Request deadline in milliseconds
-        - schema:
-            type: integer
-            minimum: 1
-          in: header
-          name: X-KV-Timeout-Ms
-          required: false
-          description: Request deadline in milliseconds
-        - schema:
-            type: integer
-            minimum: 0
-            maximum: 999999999
-          in: header
-          name: X-KV-Elapsed-Ms
-          required: false
-          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                $ref: "#/components/schemas/CompactResponse"
-        default:
-          description: A problem document (RFC 9457)
-          content:
-            application/problem+json:
-              schema:
-                $ref: "#/components/schemas/Problem"
   /v1/txn:
     post:
       operationId: postV1Txn
       summary: Compare, then execute one of two lists of operations, in one revision
-      description: Requires `read` on every key that it reads and `write` on every key that it changes, in
-        both branches.
+      description: Requires `read` on the keys it reads and `write` on those it changes, in both branches.
       requestBody:
         required: true
         content:
@@ -3408,10 +3360,10 @@ paths:
                               description: Revision of the last change
                             createRevision:
                               type: integer
-                              description: Revision at which it came into being
+                              description: Revision at which it was created
                             version:
                               type: integer
-                              description: Changes since it came into being, from 1
+                              description: Number of writes since it was created, from 1
                             lease:
                               type: string
                               description: ID of its lease, if it has one
@@ -4182,6 +4134,53 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/AccessRules"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/compact:
+    post:
+      operationId: postV1Compact
+      summary: Discard the history before a revision
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CompactRequest"
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CompactResponse"
         default:
           description: A problem document (RFC 9457)
           content:

@@ -1,30 +1,28 @@
-/** Puts the HTTP server of a node together from its routes and ports. */
+/** Creates a node's HTTP server from its routes. */
 import type { Config } from "../../config/index.ts";
 import type { ApiLog, Service } from "../../service/index.ts";
 import type { CertificateSource } from "../../tls/index.ts";
+import type { RequestMetrics } from "./exchange.ts";
 import { ApiServer } from "./http-server.ts";
-import type { RequestMetrics } from "./ports.ts";
 import type { Route } from "./route.ts";
 import { accessRoutes } from "./routes/access.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
-import { commandRoutes } from "./routes/commands.ts";
 import { consoleRoutes } from "./routes/console.ts";
 import { healthRoutes } from "./routes/health.ts";
-import { historyRoutes } from "./routes/history.ts";
 import { kvRoutes } from "./routes/kv.ts";
 import { leaseRoutes } from "./routes/leases.ts";
-import { operationRoutes } from "./routes/maintenance.ts";
+import { maintenanceRoutes } from "./routes/maintenance.ts";
 import { rangeRoutes } from "./routes/ranges.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { watchRoutes } from "./routes/watch.ts";
 
-/** What a node gives to its HTTP face. */
+/** Dependencies of the HTTP server. */
 export interface HttpServerOptions {
   readonly service: Service;
   readonly config: Config;
   readonly metrics: RequestMetrics;
   readonly logger: ApiLog;
-  /** null or left out: plain HTTP. */
+  /** Without one, the server speaks plain HTTP. */
   readonly certificate?: CertificateSource | null;
 }
 
@@ -32,19 +30,17 @@ export interface HttpServerOptions {
 export const apiRoutes: readonly Route[] = [
   ...kvRoutes,
   ...rangeRoutes,
-  ...commandRoutes,
   ...transactionRoutes,
   ...leaseRoutes,
   ...watchRoutes,
   ...clusterRoutes,
-  ...historyRoutes,
   ...accessRoutes,
-  ...operationRoutes,
+  ...maintenanceRoutes,
   ...healthRoutes,
   ...consoleRoutes,
 ];
 
-/** The API, for `listen.http`. */
+/** Creates the server for `listen.http`. It accepts connections after `listen()`. */
 export function createHttpServer({ config, certificate, ...ports }: HttpServerOptions): ApiServer {
   return new ApiServer({
     ...ports,

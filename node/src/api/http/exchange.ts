@@ -1,10 +1,12 @@
 /**
- * One request and its response: carries what is known of the request, sends exactly one response,
- * and tells log and metrics about it. Owns the headers that every response has.
+ * One request and its response. Sends exactly one response, adds the headers that every response
+ * has, and records it in the log and the metrics.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+
+import { randomBytes } from "node:crypto";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { closeAfterUpload, concernsNode, headers } from "@kvcluster/protocol";
+import { closeAfterUpload, concernsNode, headers, REQUEST_ID_PATTERN } from "@kvcluster/protocol";
 import {
   ApiError,
   type ApiLog,
@@ -14,11 +16,37 @@ import {
 } from "../../service/index.ts";
 import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
-import type { RequestMetrics } from "./ports.ts";
 import type { Target } from "./request/target.ts";
 import { errorOf, problemResponse } from "./response/problem.ts";
 import type { ResponseLimits } from "./response/response-limits.ts";
 import type { PiecesResponse, Response, Route, StreamResponse } from "./route.ts";
+
+/** Records every finished request. Implemented by metrics/, and called on the hot path. */
+export interface RequestMetrics {
+  /**
+   * @param route the path as OpenAPI writes it, `unknown` when there is none
+   * @param code code of the error table, `OK` for a success
+   */
+  finished(request: {
+    readonly method: string;
+    readonly route: string;
+    readonly status: number;
+    readonly code: string;
+    readonly seconds: number;
+  }): void;
+}
+
+/** Returns a function that gives a request its ID: the client's own, or a new, unique one. */
+export function requestIds(): (request: { readonly headers: IncomingHttpHeaders }) => string {
+  const prefix = randomBytes(4).toString("hex");
+  let count = 0;
+  return (request) => {
+    const given = request.headers["x-request-id"];
+    if (typeof given === "string" && REQUEST_ID_PATTERN.test(given)) return given;
+    count += 1;
+    return `${prefix}-${count.toString(36)}`;
+  };
+}
 
 /** What all exchanges of a server share. */
 export interface ExchangePorts {
@@ -52,8 +80,8 @@ function leavesLongBody(request: RawExchange["request"]): boolean {
   return Number(request.headers["content-length"] ?? 0) > DRAIN_BYTES_MAX;
 }
 
-/** The call has taken effect: a rejection of its response must not invite to repeat it. */
-function unanswered(cause: unknown): ApiError {
+/** The write has taken effect, so the error must not look retryable. */
+function responseFailed(cause: unknown): ApiError {
   const why = "the request may have taken effect, but its response could not be sent";
   return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
 }
@@ -63,14 +91,14 @@ export class Exchange {
   readonly target: Target;
   /** null when no route has this path and method. */
   readonly route: Route | null;
-  /** Where it is among the open ones; theirs to set. */
-  place = -1;
-  /** Memory reserved for its body; the server's to set. */
+  /** Set by `OpenExchanges`. */
+  index = -1;
+  /** Memory reserved for its body. Set by the server. */
   bodyBytes = 0;
   responseBytes = 0;
   /** Set once the token was verified. */
   identity: Identity | null = null;
-  /** While the request counts as one of its client's; the server's to set. */
+  /** While the request counts as one of its client's. Set by the server. */
   client: ClientUsage | null = null;
   readonly socket: Socket;
   readonly #ports: ExchangePorts;
@@ -115,16 +143,15 @@ export class Exchange {
       else if (response.type === "pieces") this.#writePieces(response);
       else this.#write(response.status, response.headers, response.body);
     } catch (error) {
-      // A response that cannot be written, such as one with a bad header, is a fault of this
-      // server.
-      this.fail(this.route?.mutates === true ? unanswered(error) : error);
+      // A response that cannot be written, such as one with a bad header, is a server bug.
+      this.fail(this.route?.mutates === true ? responseFailed(error) : error);
       return;
     }
     if (response.type !== "stream")
       this.#end("status" in response ? response.status : 200, "OK", null);
   }
 
-  /** Answers with the problem document of an error. */
+  /** Responds with the problem document of an error. */
   fail(error: unknown): void {
     if (this.#ended) return;
     const apiError = errorOf(error, this.route);
@@ -153,7 +180,7 @@ export class Exchange {
 
   #write(status: number, list: readonly string[], body: string | Uint8Array): void {
     const response = this.#response;
-    // The client is gone: there is nobody to respond.
+    // The client has disconnected.
     if (response.destroyed) return;
     const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
     const lengthHeader = status === 304 ? [] : this.#hold(length);
@@ -170,7 +197,7 @@ export class Exchange {
     response.end(pieces.at(-1) ?? "");
   }
 
-  /** Takes room for a body. @returns its header @throws ApiError OVERLOADED */
+  /** Reserves memory for a body. @returns its header @throws ApiError OVERLOADED */
   #hold(length: number): readonly string[] {
     this.#ports.responses.hold(this, this.#response, length);
     this.responseBytes = length;
@@ -213,7 +240,7 @@ export class Exchange {
     const failed = end.code === "INTERNAL" || end.code === "VALUE_UNREADABLE";
     const level = failed ? "error" : "debug";
     if (!logger.isLevelEnabled(level)) return;
-    // Never a key or a value: neither is anybody's business but the caller's.
+    // Keys and values are never logged.
     const about = {
       requestId: this.requestId,
       method: this.#request.method,

@@ -373,7 +373,7 @@ test("a mangled continue token is rejected, never followed", () => {
   }
 });
 
-test("random bytes on a socket are answered with 4xx or closed, and the server lives", async () => {
+test("random bytes on a socket get a 4xx or closed, and the server lives", async () => {
   await using api = await makeApi("--timeouts.headersMs=2000", "--timeouts.bodyMs=4000");
   const address = await api.server.listen("127.0.0.1:0");
   const port = Number(address.slice(address.lastIndexOf(":") + 1));

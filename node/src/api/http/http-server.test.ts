@@ -5,7 +5,7 @@ import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { until } from "../../../testing/api/http/api.ts";
 import { HOST, listen, Wire } from "../../../testing/api/http/wire.ts";
 
-test("requests pipelined on one connection are answered in order on it", async () => {
+test("requests pipelined on one connection get their responses in order", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 1");

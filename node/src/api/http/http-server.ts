@@ -10,8 +10,8 @@ import { ARRIVAL_BEAT_MS, ArrivalClock } from "@kvcluster/protocol";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { ApiError, type ApiLog, limitErrorLines, type Service } from "../../service/index.ts";
 import { followCertificate } from "../../tls/index.ts";
-import { awaitLastConnection } from "./connections/accept-queue.ts";
-import { ConnectionDrain } from "./connections/drain.ts";
+import { admit, identify } from "./admission.ts";
+import { awaitLastConnection, ConnectionDrain } from "./connections/drain.ts";
 import { respondToConnectionError } from "./connections/errors.ts";
 import {
   createListener,
@@ -19,17 +19,14 @@ import {
   readyEvent,
   stalledMs,
 } from "./connections/listener.ts";
-import { Exchange, type ExchangePorts, type RawExchange } from "./exchange.ts";
+import type { RequestMetrics } from "./exchange.ts";
+import { Exchange, type ExchangePorts, type RawExchange, requestIds } from "./exchange.ts";
 import { PlainConnections } from "./fast-path/connections.ts";
 import type { PlainRequest } from "./fast-path/request.ts";
-import { admit, identify } from "./gate.ts";
 import { OpenExchanges } from "./open-exchanges.ts";
-import type { RequestMetrics } from "./ports.ts";
-import { bodyBytesMax, parseBody, tooLong } from "./request/body.ts";
-import { readBody } from "./request/body-reader.ts";
+import { bodyBytesMax, parseBody, readBody, tooLong } from "./request/body.ts";
 import { readDeadline, remainingDeadline } from "./request/deadline.ts";
 import { readIdempotency } from "./request/idempotency.ts";
-import { requestIds } from "./request/request-ids.ts";
 import { splitTarget, type Target } from "./request/target.ts";
 import { checkBody, type Fields, parseQuery, validatorCompiler } from "./request/validation.ts";
 import { ResponseLimits } from "./response/response-limits.ts";
@@ -44,7 +41,7 @@ declare module "fastify" {
   }
 }
 
-/** What a server is made of. */
+/** The routes, settings and dependencies of a server. */
 export interface ServerSetup extends ListenerSetup {
   readonly routes: readonly Route[];
   readonly service: Service;
@@ -71,6 +68,7 @@ interface Input extends Pick<Call, "headers" | "params" | "query" | "body"> {
   readonly bytes: Uint8Array;
 }
 
+/** Serves the routes over HTTP/1.1, with or without TLS. */
 export class ApiServer {
   readonly app: FastifyInstance;
   readonly setup: ServerSetup;
@@ -132,7 +130,7 @@ export class ApiServer {
     return this.#inFlight.size;
   }
 
-  /** Memory that bodies of response requests take. */
+  /** Memory used by the bodies of requests in flight. */
   get uploadBytes(): number {
     return this.setup.service.memory.uploads.bytes;
   }
@@ -270,7 +268,7 @@ export class ApiServer {
     });
   }
 
-  /** The steps of every request, without fastify's part in them. */
+  /** The same steps as in `#register`, on the fast path. */
   #servePlain(request: PlainRequest, raw: RawExchange): Exchange {
     const target = splitTarget(request.url);
     const route =
@@ -320,10 +318,10 @@ export class ApiServer {
     return this.#open(route, about, { socket, request: request.raw, response: reply.raw });
   }
 
-  /** Everything that can be decided from the headers. False: the request was answered. */
+  /** Everything that can be decided from the headers. False if the request was rejected. */
   #admit(route: Route | null, request: FastifyRequest, reply: FastifyReply): boolean {
     if (request.raw.socket.writableEnded) {
-      // It follows the last request that this connection was for: nobody would read a response.
+      // The connection's last response was already sent.
       reply.hijack();
       return false;
     }

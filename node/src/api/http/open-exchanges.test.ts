@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OpenExchanges, type Placed } from "./open-exchanges.ts";
+import { type Indexed, OpenExchanges } from "./open-exchanges.ts";
 
-function made(count: number): Placed[] {
-  return Array.from({ length: count }, () => ({ place: -1 }));
+function made(count: number): Indexed[] {
+  return Array.from({ length: count }, () => ({ index: -1 }));
 }
 
 test("whatever the order in which exchanges end, just the others are left", () => {
   const all = made(5);
   for (const first of all) {
     for (const second of all) {
-      const open = new OpenExchanges<Placed>();
+      const open = new OpenExchanges<Indexed>();
       for (const one of all) open.add(one);
       open.delete(first);
       open.delete(second);
@@ -22,7 +22,7 @@ test("whatever the order in which exchanges end, just the others are left", () =
 });
 
 test("one that never was in, or ended before, changes nothing", () => {
-  const open = new OpenExchanges<Placed>();
+  const open = new OpenExchanges<Indexed>();
   const [one, other, stranger] = made(3);
   assert.ok(one && other && stranger);
   open.add(one);

@@ -1,16 +1,16 @@
 /**
- * The exchanges that have no response yet. An array whose places are given away again and not a
- * Set: V8 links each table that a Set outgrows to the next one, so once one of them is old,
- * requests that were answered long ago are kept and copied by the young generation's collector.
+ * The exchanges that have no response yet. This is an array and not a Set: V8 links each table that
+ * a Set outgrows to the next one, so once one of them is old, the young generation's collector
+ * keeps copying requests that finished long ago.
  */
 
-/** What is kept knows its place, so that it is found without a search. */
-export interface Placed {
+/** An entry stores its own index, so it can be deleted without a search. */
+export interface Indexed {
   /** Set by `OpenExchanges` alone. */
-  place: number;
+  index: number;
 }
 
-export class OpenExchanges<T extends Placed> {
+export class OpenExchanges<T extends Indexed> {
   readonly #list: T[] = [];
 
   get size(): number {
@@ -18,18 +18,18 @@ export class OpenExchanges<T extends Placed> {
   }
 
   add(exchange: T): void {
-    exchange.place = this.#list.length;
+    exchange.index = this.#list.length;
     this.#list.push(exchange);
   }
 
-  /** One that is not in is passed over. */
+  /** Ignores an exchange that isn't in the list. */
   delete(exchange: T): void {
-    const { place } = exchange;
-    if (this.#list[place] !== exchange) return;
+    const { index } = exchange;
+    if (this.#list[index] !== exchange) return;
     const last = this.#list.pop();
     if (last === undefined || last === exchange) return;
-    this.#list[place] = last;
-    last.place = place;
+    this.#list[index] = last;
+    last.index = index;
   }
 
   /** In no order. */

@@ -1,16 +1,53 @@
 /**
- * Moves clients away from a node that leaves the Service or ends. A load balancer sends new
+ * Moves clients away from a node that leaves the Service or shuts down. A load balancer sends new
  * connections elsewhere but never moves open ones. So each response asks its client to close the
  * connection, and idle connections are closed. Never closes a connection that was in use during the
  * last interval: its next request may be on the way.
  */
-import type { Socket } from "node:net";
+import type { Server, Socket } from "node:net";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { NodePhase } from "@kvcluster/protocol";
+
+/** Node's default length of the queue. */
+const QUEUE_MAX = 511;
+/** The first one may have looked for connections before. */
+const QUIET_TURNS_MIN = 2;
+/** How long no client may have connected. */
+const QUIET_MS = 100;
+/** Some clients know no other node. */
+const WAIT_MS_MAX = 2_000;
+
+/**
+ * Resolves when clients have stopped connecting and the accept queue is empty, or after the limit.
+ * Closing a listener resets the connections in its queue. Their clients may already have sent
+ * requests, and would never learn the outcome.
+ */
+export async function awaitLastConnection(server: Server, limitMs: number): Promise<void> {
+  const endMs = performance.now() + Math.min(limitMs, WAIT_MS_MAX);
+  let connectedMs = performance.now();
+  let quietTurns = 0;
+  const onConnection = (): void => {
+    connectedMs = performance.now();
+    quietTurns = 0;
+  };
+  server.on("connection", onConnection);
+  for (let leftMs = QUIET_MS; leftMs > 0; ) {
+    await sleep(leftMs);
+    quietTurns = 0;
+    // After a pause of the process, the timer comes before the connections made meanwhile.
+    for (let turn = 0; turn < QUEUE_MAX && quietTurns < QUIET_TURNS_MIN; turn += 1) {
+      quietTurns += 1;
+      await nextTurn();
+    }
+    leftMs = Math.min(connectedMs + QUIET_MS, endMs) - performance.now();
+  }
+  server.off("connection", onConnection);
+}
 
 /**
  * How often the node's phase is checked, and the idle time after which a connection is closed. A
  * request may cross the end of its connection, and its client never learns what became of it. So
- * this is longer than clients pause between requests: they are told with a response instead.
+ * this is longer than clients pause between requests: a response asks them to close instead.
  */
 const CHECK_INTERVAL_MS = 1_000;
 

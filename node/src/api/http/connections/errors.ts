@@ -7,7 +7,7 @@ import { ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { ErrorCode } from "@kvcluster/protocol";
 import { ApiError, type ApiLog } from "../../../service/index.ts";
-import type { RequestMetrics } from "../ports.ts";
+import type { RequestMetrics } from "../exchange.ts";
 import { problemResponse } from "../response/problem.ts";
 import { isShakingHands } from "./listener.ts";
 
@@ -32,7 +32,7 @@ interface ErrorPorts {
   readonly logger: ApiLog;
 }
 
-/** Answers a connection's error and ends the connection. */
+/** Responds to a connection's error and closes the connection. */
 export function respondToConnectionError(
   error: Error,
   socket: Socket,

@@ -54,7 +54,7 @@ async function arrival(): Promise<void> {
   for (let turn = 0; turn < 20; turn += 1) await setImmediate();
 }
 
-test("answers to plain requests are the same bytes as those of node:http", async () => {
+test("responses to plain requests are the same bytes as those of node:http", async () => {
   const flags = ["--limits.valueBytesMax=200000", "--limits.keyBytesMax=64", ...patient];
   await using plain = await listen(...flags);
   await using other = await listen(...flags);
@@ -151,7 +151,7 @@ test("what is sent ahead of a response is served after it, and its wait counts",
   assert.equal(memory.proposals, 2);
 });
 
-test("a client that sends too far ahead is told that its connection ends", async () => {
+test("a client that sends too far ahead gets Connection: close", async () => {
   await using on = await listen();
   const { memory } = on.api.node;
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -194,7 +194,7 @@ test("what clients send ahead shares the memory for uploads", async () => {
   assert.equal(on.api.server.uploadBytes, 0);
 });
 
-test("a client that sends nothing is told so", async () => {
+test("a client that sends nothing gets a timeout error", async () => {
   await using on = await listen("--timeouts.headersMs=100");
   await using wire = await on.open();
   await wire.untilClosed();

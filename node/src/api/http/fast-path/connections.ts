@@ -25,9 +25,9 @@ export interface PlainPorts {
   /** Whether every client needs a certificate. */
   readonly needsCertificate: boolean;
   readonly headBytesMax: number;
-  /** Answers a request, now or later. */
+  /** Responds to a request, now or later. */
   readonly serve: (request: PlainRequest, response: PlainResponse, socket: Socket) => Exchange;
-  /** Takes memory until the exchange ends. False when there is none left. */
+  /** Reserves memory until the exchange ends. False when there is none left. */
   readonly reserve: (exchange: Exchange, bytes: number) => boolean;
 }
 
@@ -36,7 +36,7 @@ export class PlainConnections {
   readonly headBytesMax: number;
   readonly serve: PlainPorts["serve"];
   readonly reserve: PlainPorts["reserve"];
-  /** Lines of responses after which the connection stays open. */
+  /** Header lines of a response that keeps the connection open. */
   readonly keepAliveHeaders: string;
   /** An unused connection is closed after so long. */
   readonly idleMs: number;
@@ -44,7 +44,7 @@ export class PlainConnections {
   readonly #listeners: readonly unknown[];
   #heldMs = 0;
 
-  /** Takes the place of node:http's own listener. Those that are added later aren't affected. */
+  /** Replaces node:http's own listener. Those that are added later aren't affected. */
   constructor(server: Server, { needsCertificate, headBytesMax, serve, reserve }: PlainPorts) {
     this.server = server;
     this.headBytesMax = Math.min(headBytesMax, PLAIN_HEAD_BYTES_MAX);
@@ -87,7 +87,7 @@ export class PlainConnections {
 }
 
 /** A connection on which only plain requests have arrived so far. */
-export class PlainConnection {
+class PlainConnection {
   readonly socket: Socket;
   readonly #all: PlainConnections;
   /** A request has no response yet, or the connection ends. */
@@ -108,7 +108,7 @@ export class PlainConnection {
     this.socket = socket;
   }
 
-  /** What the client is told of its connection after the next response. */
+  /** The Connection and Keep-Alive header lines of the next response. */
   get headers(): string {
     return this.#isLast ? "Connection: close\r\n" : this.#all.keepAliveHeaders;
   }
@@ -119,7 +119,7 @@ export class PlainConnection {
     this.socket.on("timeout", this.#onTimeout).on("error", this.#onError);
   }
 
-  /** The response to the last request is written. @param isLast it told the client to leave */
+  /** The response to the last request is written. @param isLast it had `Connection: close` */
   finish(isLast: boolean): void {
     this.#exchange = null;
     if (isLast || this.#isLast) {
@@ -137,7 +137,7 @@ export class PlainConnection {
       this.#hold(bytes);
       return;
     }
-    // It follows the last request that this connection was for: nobody would read a response.
+    // The connection's last response was already sent.
     if (!this.socket.writable) return;
     const request = readPlainRequest(bytes, this.#all.headBytesMax, this.#all.knownHeaders);
     // node:http takes care of clients that don't read their responses.
@@ -186,7 +186,7 @@ export class PlainConnection {
 
   #handOver(bytes: Buffer, sinceMs: number): void {
     const { socket } = this;
-    // The client has left: nobody would read a response.
+    // The client has disconnected.
     if (!socket.writable) return;
     socket.off("data", this.#onData).off("end", this.#onEnd);
     socket.off("timeout", this.#onTimeout).off("error", this.#onError);

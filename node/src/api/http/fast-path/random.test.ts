@@ -123,7 +123,7 @@ function drawPieces(draw: Draw, isDamaged: boolean): readonly string[] {
 }
 
 /** A connection, both of its ends. */
-class Line {
+class Connection {
   readonly wire: Wire;
   readonly #on: Listening;
   readonly #served: Socket;
@@ -135,13 +135,13 @@ class Line {
     this.#served = served;
   }
 
-  static async open(on: Listening): Promise<Line> {
+  static async open(on: Listening): Promise<Connection> {
     const { server } = on.api.server.app;
     const [wire, [served]] = await Promise.all([on.open(), once(server, readyEvent(server))]);
-    return new Line(on, wire, served);
+    return new Connection(on, wire, served);
   }
 
-  /** Resolves when the server has read it, and has answered what it can respond at once. */
+  /** Resolves when the server has read it, and has sent every response that needs no waiting. */
   async send(piece: string): Promise<void> {
     const { wire } = this;
     if (!wire.socket.writable) return;
@@ -174,7 +174,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     const isHeld = draw(4) === 0;
     const pieces = drawPieces(draw, !isHeld);
     const what = `seed ${seed}, round ${round}: ${JSON.stringify(pieces)}`;
-    const lines = await Promise.all([Line.open(fast), Line.open(slow)]);
+    const lines = await Promise.all([Connection.open(fast), Connection.open(slow)]);
     const [one, other] = lines;
     // From here on, the other connection belongs to node:http.
     await other.send(`GET /livez HTTP/1.1\r\n${HOST}\r\n\r\n`);

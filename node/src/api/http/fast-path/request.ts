@@ -30,7 +30,7 @@ const linePattern = new RegExp(
 );
 const fieldsPattern = new RegExp(String.raw`^(?:${fieldPattern})+\r\n$`);
 
-/** They change how a request is read or answered. `Connection` and `Content-Length` do too. */
+/** They change how a request is read or responded to. `Connection` and `Content-Length` do too. */
 const specialHeaders: ReadonlySet<string> = new Set([
   "transfer-encoding",
   "expect",
@@ -63,7 +63,7 @@ function readHeaders(fields: string): Headers | null {
 }
 
 export const KNOWN_HEADERS_MAX = 256;
-/** They hold tokens, which must not stay in memory (access/token-memory.ts). */
+/** They hold tokens, which must not stay in memory. */
 export const KNOWN_HEADERS_MS = 1000;
 
 /** The headers of the last moments, by their text: most clients send the same ones each time. */

@@ -1,7 +1,14 @@
 /** Writes the response to a plain request: the same bytes as `ServerResponse` of node:http. */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
-import type { PlainConnection } from "./connections.ts";
+
+/** The connection that a response is written to. */
+interface Connection {
+  readonly socket: Socket;
+  /** The Connection and Keep-Alive header lines of the next response. */
+  readonly headers: string;
+  finish(isLast: boolean): void;
+}
 
 /** Longer bodies aren't copied to join them with their headers. */
 const JOINED_BYTES_MAX = 16_384;
@@ -26,16 +33,16 @@ function toText(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 
-/** Has of `ServerResponse` what an exchange uses. */
+/** The subset of `ServerResponse` that an exchange uses. */
 export class PlainResponse {
-  readonly #connection: PlainConnection;
+  readonly #connection: Connection;
   /** What is sent before the next part of the body. */
   #head = "";
   headersSent = false;
   #isLast = false;
   #onClose: (() => void) | undefined;
 
-  constructor(connection: PlainConnection) {
+  constructor(connection: Connection) {
     this.#connection = connection;
   }
 

@@ -1,11 +1,82 @@
 /**
- * Request bodies: how large they may be, and how they are parsed. The cost of parsing and
+ * Request bodies: their size limits, and how they are read and parsed. The cost of parsing and
  * validating JSON is bounded before it starts.
  */
 import { isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
+import type { Readable } from "node:stream";
 import type { LimitsConfig } from "../../../config/index.ts";
 import { ApiError } from "../../../service/index.ts";
+
+export interface BodyLimits {
+  /** Longest body; the reader fails as soon as more has arrived. */
+  readonly bytesMax: number;
+  /** Announced length, or null. Only a hint for the size of the buffer. */
+  readonly lengthHint: number | null;
+  /** Called before memory is taken. May throw, which ends the reader. */
+  readonly reserve: (bytes: number) => void;
+  readonly tooLong: () => Error;
+}
+
+type Done = (error: Error | null, body?: Uint8Array) => void;
+
+/**
+ * Copies each chunk. A chunk can keep the socket's whole read buffer alive, so a client that sends
+ * single bytes would otherwise use far more memory than it's charged for.
+ */
+class GrowingBuffer {
+  readonly #limits: BodyLimits;
+  #buffer = Buffer.alloc(0);
+  #length = 0;
+
+  constructor(limits: BodyLimits) {
+    this.#limits = limits;
+  }
+
+  /** @throws what `reserve` throws, and `tooLong` */
+  add(chunk: Uint8Array): void {
+    const length = this.#length + chunk.length;
+    if (length > this.#limits.bytesMax) throw this.#limits.tooLong();
+    if (length > this.#buffer.length) this.#grow(length);
+    this.#buffer.set(chunk, this.#length);
+    this.#length = length;
+  }
+
+  get content(): Uint8Array {
+    return this.#buffer.subarray(0, this.#length);
+  }
+
+  /** Doubles, but never takes memory for more than was announced or is allowed. */
+  #grow(needed: number): void {
+    const { lengthHint, bytesMax, reserve } = this.#limits;
+    const most = Math.min(lengthHint ?? bytesMax, bytesMax);
+    const size = Math.max(needed, Math.min(this.#buffer.length * 2, most));
+    reserve(size - this.#buffer.length);
+    const grown = Buffer.allocUnsafe(size);
+    grown.set(this.#buffer.subarray(0, this.#length));
+    this.#buffer = grown;
+  }
+}
+
+/** Calls `done` once. What arrives after a failure is discarded. */
+export function readBody(source: Readable, limits: BodyLimits, done: Done): void {
+  const buffer = new GrowingBuffer(limits);
+  const end = (error: Error | null): void => {
+    source.off("data", onData).off("end", onEnd).off("error", end);
+    // Its owner ends the request; later errors add no information.
+    if (error !== null) source.on("error", () => undefined).resume();
+    done(error, error === null ? buffer.content : undefined);
+  };
+  const onEnd = (): void => end(null);
+  const onData = (chunk: Uint8Array): void => {
+    try {
+      buffer.add(chunk);
+    } catch (error) {
+      end(error instanceof Error ? error : new Error(String(error)));
+    }
+  };
+  source.on("data", onData).on("end", onEnd).on("error", end);
+}
 
 /** How a route treats its body. */
 export interface BodyRules {
@@ -86,7 +157,7 @@ function endOfString(body: Buffer, start: number): number {
   return body.length;
 }
 
-/** Brackets and braces that can be open at a place. The deepest transaction has 11. */
+/** Maximum nesting of arrays and objects. The deepest transaction has 11. */
 const DEPTH_MAX = 16;
 
 /**

@@ -1,9 +1,8 @@
 /**
- * The token that a list page hands out for the next one. It binds revision and place to the range
- * that was listed and to its cluster, and carries a digest, so that a changed or damaged token is
- * rejected by name instead of giving another list. It is no secret and grants nothing: the next
- * request is authorised for its whole range like the first, and the place must lie inside that
- * range.
+ * The token for the next page of a list. A digest binds its revision and position to the range and
+ * the cluster, so a modified token is rejected instead of continuing another list. It isn't secret
+ * and grants nothing: each request is authorized for its whole range, which must contain the
+ * position.
  */
 import { createHash } from "node:crypto";
 import { ByteReader, ByteWriter, DecodeError } from "../../../codec/index.ts";

@@ -41,7 +41,7 @@ test("each kind of write takes effect once, and its copies get the same response
   }
 });
 
-test("a transaction is answered as its first copy, with what that has read", async () => {
+test("a retried transaction returns what the first attempt read", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const request = once({

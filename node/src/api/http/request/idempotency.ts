@@ -1,4 +1,4 @@
-/** `Idempotency-Key`: the request takes effect once, however often it arrives. */
+/** `Idempotency-Key`: a request takes effect once, however often it is retried. */
 import type { IncomingHttpHeaders } from "node:http";
 import Type, { type TProperties } from "typebox";
 import type { Caller } from "../../../service/index.ts";

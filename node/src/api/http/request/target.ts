@@ -1,6 +1,6 @@
 /**
- * Splits a request target. A key is bytes, not text, so the router must never see (and decode, and
- * normalise) it: everything after `/v1/kv/` is taken out of the way before routing.
+ * Splits a request target. A key is bytes, not text, so the router must not decode or normalize it.
+ * Everything after `/v1/kv/` is therefore removed before routing.
  */
 
 /** Below it, the browser's own routes: whatever the console calls its pages and their state. */

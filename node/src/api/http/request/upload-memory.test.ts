@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { makeApi } from "../../../../testing/api/http/api.ts";
-import { type BodyLimits, readBody } from "./body-reader.ts";
+import { type BodyLimits, readBody } from "./body.ts";
 
 interface Outcome {
   readonly error: Error | null;

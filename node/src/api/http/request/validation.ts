@@ -8,7 +8,7 @@ import type { FastifySchemaCompiler } from "fastify";
 import type { TProperties, TSchema } from "typebox";
 import { Compile, type Validator } from "typebox/compile";
 import { ApiError } from "../../../service/index.ts";
-import { decodePercent } from "./percent.ts";
+import { decodePercent } from "./keys.ts";
 
 /** The schema of query parameters, path parameters or headers. All of them are optional. */
 export interface FieldsSchema {

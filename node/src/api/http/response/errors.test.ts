@@ -257,7 +257,7 @@ const small = [
 ];
 
 for (const code of Object.keys(ways) as ErrorCode[]) {
-  test(`${code} is answered as the table says`, async () => {
+  test(`${code} has the response that the table specifies`, async () => {
     await using api = await makeApi(...small);
     const way = ways[code];
     assert.ok(way !== undefined);

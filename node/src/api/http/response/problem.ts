@@ -10,9 +10,27 @@ import {
 import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
 import { ageHeaders } from "../request/parameters.ts";
 import type { PlainResponse, Route } from "../route.ts";
-import { challengeFor } from "./challenge.ts";
 
-/** Errors of fastify and of connections that aren't faults of this server. */
+const REALM = 'Bearer realm="kvcluster"';
+
+/** The WWW-Authenticate header for an error code (RFC 6750 §3); null if it needs none. */
+export function challengeFor(code: ErrorCode): string | null {
+  switch (code) {
+    case "UNAUTHENTICATED":
+      // RFC 6750 §3.1: a request without credentials gets no error attribute.
+      return REALM;
+    case "TOKEN_INVALID":
+    case "TOKEN_EXPIRED":
+    case "TOKEN_NOT_YET_VALID":
+      return `${REALM}, error="invalid_token"`;
+    case "FORBIDDEN":
+      return `${REALM}, error="insufficient_scope"`;
+    default:
+      return null;
+  }
+}
+
+/** Errors of fastify and of connections that the client caused. */
 const knownCodes: Readonly<Record<string, ErrorCode>> = {
   FST_ERR_BAD_URL: "BAD_REQUEST",
   FST_ERR_CTP_INVALID_MEDIA_TYPE: "UNSUPPORTED_MEDIA_TYPE",
@@ -23,8 +41,8 @@ const knownCodes: Readonly<Record<string, ErrorCode>> = {
   ECONNABORTED: "BAD_REQUEST",
 };
 
-/** Errors of fastify have a status. One below 500 is the client's fault. */
-function isClientFault(error: unknown): boolean {
+/** Errors of fastify have a status. One below 500 is caused by the client. */
+function isClientError(error: unknown): boolean {
   return (
     codeOf(error).startsWith("FST_ERR_") && Number(Reflect.get(Object(error), "statusCode")) < 500
   );
@@ -32,14 +50,14 @@ function isClientFault(error: unknown): boolean {
 
 /** The error as one of the table. @param route null when none was found. */
 export function errorOf(error: unknown, route: Route | null): ApiError {
-  const known = knownCodes[codeOf(error)] ?? (isClientFault(error) ? "BAD_REQUEST" : undefined);
+  const known = knownCodes[codeOf(error)] ?? (isClientError(error) ? "BAD_REQUEST" : undefined);
   if (known === undefined || !(error instanceof Error)) {
     return toApiError(error, route?.mutates === true);
   }
   return new ApiError(known, error.message, { cause: error });
 }
 
-/** After which a 503 is worth another try: about an election. */
+/** Default for Retry-After: about the length of an election. */
 const RETRY_AFTER_MS = 1000;
 
 function problemHeaders({ code, extras }: ApiError, clusterId: string | null): string[] {

@@ -1,4 +1,4 @@
-/** The rules in force, as administrators are told. */
+/** The loaded rules, as administrators see them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AccessRules } from "@kvcluster/protocol";

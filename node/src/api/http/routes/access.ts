@@ -1,4 +1,4 @@
-/** Who may do what: the caller itself, and for administrators everybody. */
+/** Permissions: the caller's own and, for administrators, all rules. */
 import {
   accessResponseSchema,
   accessRulesSchema,

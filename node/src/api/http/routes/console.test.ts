@@ -52,8 +52,8 @@ test("the page may run its own files and nothing else, in no frame", async () =>
 test("strangers learn where to sign in, and the page may ask there", async () => {
   const issuer = "https://id.example:8443/realms/shop";
   const issuers = [{ name: "people", issuer, clientId: "console" }];
-  const told = await askFor("issuers.json", issuers);
-  assert.deepEqual(JSON.parse(String(told.body)), issuers);
+  const listed = await askFor("issuers.json", issuers);
+  assert.deepEqual(JSON.parse(String(listed.body)), issuers);
   const { headers } = await askFor("access", issuers);
   const policy = headers[headers.indexOf("content-security-policy") + 1];
   assert.match(policy ?? "", /; connect-src 'self' https:\/\/id\.example:8443; /);

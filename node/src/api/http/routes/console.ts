@@ -1,6 +1,9 @@
 /**
- * The web console: files that the build made, as they are. Everybody may have them, since they hold
- * nothing of the cluster: what the page shows, it asks the API for, with the token of its user.
+ * Serves the web console's files. They contain no cluster data and need no token: the page calls
+ * the API with its user's token.
+ *
+ * The files are kept in memory and shared by all responses. `@fastify/static` would hold a file
+ * descriptor and its buffers for each unauthenticated request whose response isn't read.
  */
 import { readdir, readFile } from "node:fs/promises";
 import { extname, join } from "node:path";
@@ -64,7 +67,7 @@ type Files = ReadonlyMap<string, StoredFile>;
 
 const decompress = promisify(gunzip);
 
-/** Both forms, once: strangers may ask for files as often as they like. */
+/** Decompresses once, because unauthenticated clients can request files at any rate. */
 async function readStored(name: string): Promise<StoredFile> {
   const compressed = await readFile(join(directory, name));
   return { compressed, plain: await decompress(compressed) };
@@ -87,8 +90,8 @@ async function readFiles(): Promise<Files> {
 let files: Promise<Files> | null = null;
 
 /**
- * The file with this name. Each other path is a page, which the browser's part looks up; but a file
- * of another release is none, and a page in its place would be taken for a script.
+ * Every path outside `files/` gets the page, which does its own routing. A missing file gets a 404,
+ * because the browser would try to run the page as a script.
  */
 function choose(known: Files, path: string): readonly [string, StoredFile] {
   const name = path.startsWith("files/") ? path.slice("files/".length) : "index.html";

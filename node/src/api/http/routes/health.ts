@@ -1,6 +1,6 @@
 /**
- * Probes: the only routes without a token, and never under /v1. They say no more than a balancer
- * needs. Metrics and the single checks are on the metrics port, which clients don't reach.
+ * Health probes. They need no token, so they reveal no more than a load balancer needs. Metrics and
+ * the individual checks are on the metrics port.
  */
 import { healthSchema, readinessSchema } from "@kvcluster/protocol";
 import type { HealthPath } from "../../../service/index.ts";

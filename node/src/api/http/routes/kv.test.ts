@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf, until } from "../../../../testing/api/http/api.ts";
 
-test("a put answers 201 with the revision as ETag, and 200 when the key existed", async () => {
+test("a put returns 201 with the revision as ETag, and 200 when the key existed", async () => {
   await using api = await makeApi();
   const first = await api.send({ method: "PUT", url: "/v1/kv/a", payload: "one" });
   assert.equal(first.statusCode, 201);
@@ -13,7 +13,7 @@ test("a put answers 201 with the revision as ETag, and 200 when the key existed"
   assert.deepEqual(second.json(), { revision: 2, created: false });
 });
 
-test("a get answers the very bytes with ETag and revision headers", async () => {
+test("a get returns the exact bytes with ETag and revision headers", async () => {
   await using api = await makeApi();
   const payload = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
   await api.send({ method: "PUT", url: "/v1/kv/x", payload: "x" });
@@ -90,7 +90,7 @@ test("a missing key is 404 KEY_NOT_FOUND, an empty or broken one 400 INVALID_KEY
   }
 });
 
-test("a missing key is told with a revision only where it was asked for one", async () => {
+test("a missing key is reported with a revision only if one was requested", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   // What is applied may be ahead of the revision that this node would tell: the key may have been
@@ -102,7 +102,7 @@ test("a missing key is told with a revision only where it was asked for one", as
   assert.match(past.detail, /at revision 1$/);
 });
 
-test("If-Match writes only over the revision that was read; 412 tells the one now", async () => {
+test("If-Match writes only over the revision that was read; 412 has the current one", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "2" });
@@ -170,7 +170,7 @@ test("conditions that this API cannot keep are rejected and change nothing", asy
   assert.equal(api.node.memory.proposals, 1);
 });
 
-test("a conditional get answers 304 without a body, or 412", async () => {
+test("a conditional get returns 304 without a body, or 412", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const get = (headers: Record<string, string>) => api.send({ url: "/v1/kv/a", headers });
@@ -203,7 +203,7 @@ test("a delete honours If-Match, and is 404 when there was nothing", async () =>
   assert.equal(problemOf(await remove()).code, "KEY_NOT_FOUND");
 });
 
-test("a get at a revision answers history, 410 before compaction, 400 in the future", async () => {
+test("a get at a revision returns history, 410 before compaction, 400 in the future", async () => {
   await using api = await makeApi();
   for (const payload of ["1", "2", "3"]) {
     await api.send({ method: "PUT", url: "/v1/kv/a", payload });

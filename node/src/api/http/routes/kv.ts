@@ -19,7 +19,7 @@ import {
   writeCondition,
 } from "../request/conditions.ts";
 import { idempotencyHeaders } from "../request/idempotency.ts";
-import { keyFromPath } from "../request/key-input.ts";
+import { keyFromPath } from "../request/keys.ts";
 import {
   ageHeaders,
   readStaleLimit,

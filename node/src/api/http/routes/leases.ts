@@ -1,4 +1,4 @@
-/** `/v1/leases`: keys that go away when their owner does. */
+/** `/v1/leases`: grant, renew, inspect and revoke leases. */
 import {
   deleteResponseSchema,
   type LeaseRequest,

@@ -1,6 +1,14 @@
-/** What operators ask of one node: its status, its state hash, a backup. */
+/** Maintenance: compaction, and a node's status, state hash and backup. */
 import type { ServerResponse } from "node:http";
-import { headers, nodeStatusSchema, stateHashSchema } from "@kvcluster/protocol";
+import {
+  type CompactRequest,
+  compactRequestSchema,
+  compactResponseSchema,
+  headers,
+  nodeStatusSchema,
+  stateHashSchema,
+} from "@kvcluster/protocol";
+import { toRevision } from "../../../kv/index.ts";
 import type { Backup, TaskQueue } from "../../../service/index.ts";
 import { ageHeaders, readStaleLimit, stalenessParameters } from "../request/parameters.ts";
 import { writePiece } from "../response/write-piece.ts";
@@ -63,8 +71,27 @@ async function respondToSnapshot({
   };
 }
 
-/** `/v1/status` and `/v1/maintenance`. */
-export const operationRoutes: readonly Route[] = [
+async function respondToCompact(call: Call<object, CompactRequest>): Promise<Response> {
+  const { revision, compactRevision } = await call.service.keys.write(call.caller, {
+    type: "compact",
+    revision: toRevision(call.body.revision),
+  });
+  return jsonResponse({ revision, compactRevision });
+}
+
+export const maintenanceRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    url: "/v1/compact",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Discard the history before a revision",
+      body: compactRequestSchema,
+      response: { 200: compactResponseSchema },
+    },
+    handler: respondToCompact,
+  }),
   route({
     method: "GET",
     url: "/v1/status",

@@ -70,7 +70,7 @@ test("a page at a revision that is applied here asks no leader, a first page doe
   assert.deepEqual([future.statusCode >= 400, api.node.memory.barriers], [true, 2]);
 });
 
-test("keysOnly leaves values out, revision lists the past, stale tells its age", async () => {
+test("keysOnly leaves values out, revision lists the past, stale reports its age", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b"]);
   assert.equal((await list(api, "prefix=&keysOnly=true")).items[0]?.value, undefined);

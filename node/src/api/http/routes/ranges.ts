@@ -61,11 +61,11 @@ type DeleteQuery = QueryOf<typeof deleteParameters>;
 export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean): ListItem {
   const { modRevision, createRevision, version, lease } = metadata;
   const leased = lease === 0n ? null : { lease: String(lease) };
-  const place = { ...keyToJson(key), modRevision, createRevision, version, ...leased };
-  if (keysOnly) return place;
+  const item = { ...keyToJson(key), modRevision, createRevision, version, ...leased };
+  if (keysOnly) return item;
   const bytes = value();
   return {
-    ...place,
+    ...item,
     value: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64"),
   };
 }
@@ -78,7 +78,7 @@ function successor(key: Uint8Array): Uint8Array {
 }
 
 /** Where the page after this one starts; null: this is the last one. */
-function nextPlace({ rows, groups, more }: RangePage): Uint8Array | null {
+function nextStart({ rows, groups, more }: RangePage): Uint8Array | null {
   if (!more) return null;
   const key = rows.at(-1)?.key;
   const group = groups.at(-1);
@@ -107,7 +107,7 @@ function readDelimiter({ delimiter, prefix, count }: ListQuery): Uint8Array | nu
 }
 
 /** Where a page begins, and the revision that all pages of its list show. */
-function readPlace(
+function readPosition(
   query: ListQuery,
   list: Omit<TokenScope, "clusterId">,
   clusterId: string | null,
@@ -129,7 +129,7 @@ async function respondToList({ caller, service, query }: Call<ListQuery>): Promi
   const clusterId = service.facts.clusterId();
   const request = {
     ...list,
-    ...readPlace(query, list, clusterId),
+    ...readPosition(query, list, clusterId),
     stale: readStaleLimit(query),
     limit: query.limit ?? null,
     keysOnly,
@@ -137,7 +137,7 @@ async function respondToList({ caller, service, query }: Call<ListQuery>): Promi
   };
   return await service.keys.range(caller, request, async (found) => {
     const { rows, groups, revision, count, age } = found;
-    const next = nextPlace(found);
+    const next = nextStart(found);
     const page: Lazy<ListPage> = {
       revision,
       items: rows.map((row) => () => toItem(row, keysOnly)),

@@ -1,5 +1,9 @@
-/** `POST /v1/txn`: compares, then carries out one of two lists of operations, in one revision. */
+/** Atomic writes of many keys: `POST /v1/batch`, and `POST /v1/txn`, which compares first. */
 import {
+  type BatchOperation,
+  type BatchRequest,
+  batchRequestSchema,
+  batchResponseSchema,
   headers,
   type JsonRange,
   type ListItem,
@@ -11,7 +15,7 @@ import {
   transactionRequestSchema,
   transactionResponseSchema,
 } from "@kvcluster/protocol";
-import type { OperationResult } from "../../../kv/index.ts";
+import type { DeleteOperation, OperationResult, PutOperation } from "../../../kv/index.ts";
 import {
   ApiError,
   batchTooLarge,
@@ -22,11 +26,39 @@ import {
   type KeyRange,
 } from "../../../service/index.ts";
 import { idempotencyHeaders } from "../request/idempotency.ts";
-import { decodeBase64, keyFromJson } from "../request/key-input.ts";
+import { decodeBase64, keyFromJson } from "../request/keys.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
-import { type Call, jsonHeaders, type Response, type Route, route } from "../route.ts";
+import {
+  type Call,
+  jsonHeaders,
+  jsonResponse,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 import { toItem } from "./ranges.ts";
+
+/** @throws ApiError INVALID_KEY, INVALID_BODY */
+function decodeOperation(operation: BatchOperation, index: number): PutOperation | DeleteOperation {
+  const where = `operations[${index}]`;
+  const key = keyFromJson(operation, where);
+  if (operation.type === "delete") return { type: "delete", key };
+  const value = decodeBase64(operation.value);
+  if (value === null) throw new ApiError("INVALID_BODY", `${where}.value is not base64`);
+  return { type: "put", key, value, ...leaseOfPut(operation.lease, `${where}.lease`) };
+}
+
+async function respondToBatch(call: Call<object, BatchRequest>): Promise<Response> {
+  const { service, caller } = call;
+  const endsAt = performance.now() + caller.deadlineMs;
+  // Megabytes at once would hold up everything else.
+  const operations = await service.scheduler.bodies.map(call.body.operations, decodeOperation);
+  const deadlineMs = Math.max(1, endsAt - performance.now());
+  const write = { type: "batch", operations } as const;
+  const { revision, puts, deletes } = await service.keys.write({ ...caller, deadlineMs }, write);
+  return jsonResponse({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
+}
 
 /** The object of an operation with its fields, of which the largest kind has eight. */
 const PARTS_OF_OPERATION = 9;
@@ -160,6 +192,24 @@ async function respondToTransaction(call: Call<object, TransactionRequest>): Pro
 }
 
 export const transactionRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    url: "/v1/batch",
+    access: "write",
+    partsLimit: ({ batchOperationsMax }) => ({
+      // The object and its list, then each operation with up to four fields.
+      partsMax: 2 + 5 * batchOperationsMax,
+      tooMany: () => batchTooLarge(batchOperationsMax),
+    }),
+    mutates: true,
+    schema: {
+      summary: "Apply many puts and deletes atomically, in one revision",
+      headers: idempotencyHeaders,
+      body: batchRequestSchema,
+      response: { 200: batchResponseSchema },
+    },
+    handler: respondToBatch,
+  }),
   route({
     method: "POST",
     url: "/v1/txn",

@@ -132,7 +132,7 @@ test("what was there before a range delete doesn't stay in memory", async () => 
   assert.ok(reads > keys, "all texts were kept");
 });
 
-test("a node that shuts down ends all watches with an error, and doesn't wait for them", async () => {
+test("a node that shuts down ends all watches with an error, without waiting", async () => {
   useLoopClock();
   await using api = await makeApi("--timeouts.shutdownGraceMs=60000");
   const address = await api.server.listen("127.0.0.1:0");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { challengeFor } from "./challenge.ts";
+import { challengeFor } from "./problem.ts";
 
 test("the challenge follows RFC 6750", () => {
   assert.equal(challengeFor("UNAUTHENTICATED"), 'Bearer realm="kvcluster"');
