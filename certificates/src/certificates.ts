@@ -1,4 +1,4 @@
-/** Makes certificate authorities and the certificates that they sign, as PEM texts. */
+/** Creates CAs and issues certificates, as PEM. */
 
 // Needed by @peculiar/x509, and before it.
 import "reflect-metadata";
@@ -37,7 +37,7 @@ const keyAlgorithm = { name: "ECDSA", namedCurve: "P-256" };
 const signingAlgorithm = { name: "ECDSA", hash: "SHA-256" };
 const DAY_MS = 86_400_000;
 
-/** From a day ago, for clocks that are behind. */
+/** Starts a day ago, to tolerate clocks that are behind. */
 export function validForDays(days: number): Validity {
   return {
     notBefore: new Date(Date.now() - DAY_MS),

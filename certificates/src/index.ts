@@ -1,4 +1,4 @@
-/** Exports of what makes certificates. */
+/** Creates CAs and issues certificates, for `kv`, the local cluster and the operator. */
 export {
   type CertificatePair,
   createCa,

@@ -3,28 +3,126 @@
  * another's.
  *
  *   cluster.json     the record; written last when the directory is made, so it means "whole"
- *   LOCK LOCK.owner  see directory-lock.ts
+ *   LOCK LOCK.owner  see `lockDirectory`
  *   secrets/         HS256 secret of the tokens, secret and certificates of the peers, key ring of
  *                    the values
  *   token            a ready-made token
- *   ca.pem           whom clients must trust; only while the cluster uses TLS
+ *   ca.pem           the CA for clients; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node
- *   removed/         directories of nodes that are no members any more
+ *   removed/         directories of removed members
  *   recovering/ recovered/  only during a recovery, see recovery.ts
  */
 import { randomBytes } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
-import { join } from "node:path";
 import {
-  type ClusterRecord,
-  decodeClusterRecord,
-  isDevelopmentRecord,
-  RECORD_FORMAT,
-} from "./decode-cluster-record.ts";
-import { type DirectoryLock, LOCK_FILE, LOCK_OWNER_FILE, lockDirectory } from "./directory-lock.ts";
+  chmodSync,
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LaunchSettings, LocalNode } from "./launch-settings.ts";
 import { writePrivateFile } from "./private-files.ts";
+
+const RECORD_FORMAT = "kvcluster.io/local-cluster";
+
+/** The content of `cluster.json`: what a local cluster keeps between runs. */
+export interface ClusterRecord {
+  readonly format: typeof RECORD_FORMAT;
+  readonly version: 1;
+  readonly createdAt: string;
+  /** null until node 1 was bootstrapped. */
+  readonly clusterId: string | null;
+  /** Nodes of the last run. */
+  readonly nodes: number;
+  /** The members know each other by these ports: they cannot change once there are several. */
+  readonly peerPortBase: number;
+}
+
+function isCount(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= 1;
+}
+
+/** Development builds wrote version 1, too. Only the name of the format distinguishes them. */
+function isDevelopmentRecord(text: string): boolean {
+  return /"format":\s*"kvcluster local cluster"/.test(text);
+}
+
+/** The record, or what is wrong with it. */
+function decodeClusterRecord(text: string): ClusterRecord | { readonly error: string } {
+  let document: Partial<Record<keyof ClusterRecord, unknown>>;
+  try {
+    document = Object(JSON.parse(text));
+  } catch {
+    // An interrupted write, or another tool's file.
+    return { error: "it is not JSON" };
+  }
+  const { format, version, createdAt, clusterId, nodes, peerPortBase } = document;
+  if (format !== RECORD_FORMAT) return { error: 'unknown "format"' };
+  if (version !== 1) return { error: `unsupported version ${String(version)} (expected 1)` };
+  const isWhole =
+    typeof createdAt === "string" &&
+    (clusterId === null || typeof clusterId === "string") &&
+    isCount(nodes) &&
+    isCount(peerPortBase);
+  return isWhole ? (document as ClusterRecord) : { error: "a field is missing or damaged" };
+}
+
+/**
+ * Keeps a second local cluster off the same data directory. SQLite's exclusive lock on an empty
+ * file is the lock: the kernel gives it up however the process ends, so nothing stale is ever left.
+ */
+const LOCK_FILE = "LOCK";
+/** Who holds the lock, in words: only for the message of the one that does not get it. */
+const LOCK_OWNER_FILE = "LOCK.owner";
+const SQLITE_BUSY = 5;
+
+export interface DirectoryLock {
+  release(): void;
+}
+
+/** @throws LaunchError when another process holds the lock, naming it */
+function lockDirectory(directory: string): DirectoryLock {
+  const path = join(directory, LOCK_FILE);
+  let database: DatabaseSync;
+  try {
+    closeSync(openSync(path, "a", 0o600));
+    database = new DatabaseSync(path, { timeout: 0 });
+  } catch (cause) {
+    throw new LaunchError(`${path} cannot be opened: ${messageOf(cause)}`, { cause });
+  }
+  try {
+    // No journal file: nothing is ever written.
+    database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
+  } catch (cause) {
+    database.close();
+    throw lockError(directory, cause);
+  }
+  const since = new Date().toISOString();
+  const owner = `process ${process.pid}, since ${since}`;
+  writeFileSync(join(directory, LOCK_OWNER_FILE), `${owner}\n`, { mode: 0o600 });
+  return { release: () => database.close() };
+}
+
+function lockError(directory: string, cause: unknown): LaunchError {
+  const isBusy = cause instanceof Error && "errcode" in cause && cause.errcode === SQLITE_BUSY;
+  if (!isBusy) {
+    return new LaunchError(`${directory} cannot be locked: ${messageOf(cause)}`, { cause });
+  }
+  const ownerFile = join(directory, LOCK_OWNER_FILE);
+  const owner = existsSync(ownerFile) ? readFileSync(ownerFile, "utf8").trim() : "another process";
+  return new LaunchError(
+    `a local cluster is already running in ${directory} (${owner}).\n` +
+      "Stop it, or start this one with another directory and ports (KV_DATA, HTTP_PORT_BASE, …).",
+    { cause },
+  );
+}
 
 const RECORD_FILE = "cluster.json";
 const SECRETS_DIRECTORY = "secrets";
@@ -51,7 +149,7 @@ export interface SecretFiles {
   readonly caWithKey: string;
   readonly certificate: string;
   readonly certificateKey: string;
-  /** The CA's certificate alone, for everybody. */
+  /** The CA's certificate without its key. */
   readonly ca: string;
 }
 
@@ -60,7 +158,7 @@ export class ClusterDirectory {
   readonly secrets: SecretFiles;
   readonly tokenFile: string;
   readonly caFile: string;
-  /** What was found and mended, for people. */
+  /** Messages about repairs that were made while opening it. */
   readonly notices: readonly string[];
   readonly #lock: DirectoryLock;
   #record: ClusterRecord;
@@ -101,9 +199,9 @@ export class ClusterDirectory {
   setAside(node: LocalNode): string {
     const removed = join(this.path, "removed");
     mkdirSync(removed, { recursive: true, mode: 0o700 });
-    const place = join(removed, `${node.name}-${new Date().toISOString().replaceAll(":", "-")}`);
-    renameSync(node.directory, place);
-    return place;
+    const target = join(removed, `${node.name}-${new Date().toISOString().replaceAll(":", "-")}`);
+    renameSync(node.directory, target);
+    return target;
   }
 
   release(): void {
@@ -146,7 +244,7 @@ export function openClusterDirectory(
   try {
     const notices: string[] = [];
     if (!isWhole && names.includes(SECRETS_DIRECTORY)) {
-      notices.push(`${path} was begun by an earlier start that did not end; finishing it`);
+      notices.push(`${path} was partly initialized by an interrupted start; finishing it`);
     }
     const record = isWhole ? readRecord(path) : makeRecord(settings, nodesDefault);
     if (isWhole) assertSecrets(path);
@@ -188,7 +286,7 @@ function assertEmptyOrBegun(path: string, names: readonly string[]): void {
   if (nodes.length > 0) {
     throw new LaunchError(
       `${path} holds ${nodes.join(", ")} but no ${RECORD_FILE}: it is half-written or damaged.\n` +
-        `Bring ${RECORD_FILE} back, or move the directory away to begin again.`,
+        `Restore ${RECORD_FILE}, or move the directory away to start over.`,
     );
   }
   const foreign = names.filter((name) => !EARLY_NAMES.includes(name));
@@ -205,10 +303,10 @@ function assertEmptyOrBegun(path: string, names: readonly string[]): void {
 function readRecord(path: string): ClusterRecord {
   const file = join(path, RECORD_FILE);
   const decoded = decodeClusterRecord(readFileSync(file, "utf8"));
-  if (!("fault" in decoded)) return decoded;
+  if (!("error" in decoded)) return decoded;
   throw new LaunchError(
-    `${file} cannot be read: ${decoded.fault}.\n` +
-      "Bring it back from a copy, or move the directory away to begin again.",
+    `${file} cannot be read: ${decoded.error}.\n` +
+      "Restore it from a copy, or move the directory away to start over.",
   );
 }
 
@@ -245,12 +343,12 @@ function assertSecrets(path: string): void {
   const { tokenSecret, peerSecret, keyRing } = secretFilesOf(path);
   const missing = [
     [tokenSecret, "tokens cannot be checked"],
-    [peerSecret, "the nodes cannot prove themselves to each other"],
+    [peerSecret, "the nodes cannot authenticate each other"],
     [keyRing, "the stored values cannot be decrypted"],
   ].filter(([file = ""]) => !existsSync(file));
   if (missing.length === 0) return;
   const lines = missing.map(([file, why]) => `${file} is missing: without it ${why}.`);
   throw new LaunchError(
-    `${lines.join("\n")}\nBring it back from a copy, or move ${path} away to begin again.`,
+    `${lines.join("\n")}\nRestore it from a copy, or move ${path} away to start over.`,
   );
 }

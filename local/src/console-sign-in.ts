@@ -1,6 +1,6 @@
 /**
- * Lets whoever sees the terminal of `make run` into the console, without copying a token: a link
- * has a code that is exchanged for one, once. Only a local cluster has this.
+ * Sign-in links for the console, which `make run` prints. A link has a one-time code that the
+ * browser exchanges for a token. Only the local cluster has this.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -18,7 +18,7 @@ const CODE_BYTES = 24;
 const BODY_BYTES_MAX = 1_024;
 
 const USED_UP =
-  "This link was used already, or is of an earlier `make run`. The terminal shows a new one.";
+  "This link was used already, or is from an earlier `make run`. The terminal shows a new one.";
 
 async function readCode(request: IncomingMessage): Promise<Buffer> {
   const pieces: Buffer[] = [];

@@ -1,15 +1,53 @@
 /**
- * Makes the running nodes one cluster of the wanted size: looks at what is, does the next safe
- * step, looks again. No step is remembered, so it can be stopped anywhere and begun again: on first
- * start, after a restart, after a node's directory was wiped, when the number of nodes changed.
+ * Forms a cluster of the desired size from the running nodes: observes them, takes the next safe
+ * step, and repeats. It keeps no state, so it can be interrupted anywhere. It handles the first
+ * start, a restart, a wiped data directory and a change in the number of nodes.
  */
-
 import { type Auth, KVClientError, KVStoreClient } from "@kvcluster/client";
 import type { ClusterMember, ClusterStatus, NodePhase } from "@kvcluster/protocol";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
 import { describeLostQuorum, findLostQuorum, type LostQuorum } from "./lost-quorum.ts";
-import { poll } from "./polling.ts";
+
+interface PollOptions {
+  readonly everyMs: number;
+  readonly withinMs: number;
+  /** Ends the waiting at once. */
+  readonly signal: AbortSignal;
+}
+
+/** How the polling ended. */
+type PollOutcome<T> =
+  | { readonly type: "found"; readonly value: T }
+  | { readonly type: "timedOut" }
+  | { readonly type: "aborted" };
+
+/** Calls `check` until it returns a value other than null, or throws. */
+async function poll<T>(
+  check: () => Promise<T | null>,
+  options: PollOptions,
+): Promise<PollOutcome<T>> {
+  const deadlineMs = performance.now() + options.withinMs;
+  for (;;) {
+    if (options.signal.aborted) return { type: "aborted" };
+    const value = await check();
+    if (value !== null) return { type: "found", value };
+    if (performance.now() >= deadlineMs) return { type: "timedOut" };
+    await pause(options.everyMs, options.signal);
+  }
+}
+
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms);
+    signal.addEventListener("abort", end, { once: true });
+  });
+}
 
 export interface FormationLimits {
   /** A node that was started must respond within this. */
@@ -46,14 +84,14 @@ export interface FormationParts {
   /** As recorded when node 1 was bootstrapped; null before. */
   readonly clusterId: string | null;
   readonly onBootstrapped: (clusterId: string) => void;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** At the first start a process that dies will not get better; later it is started again. */
   readonly deadIsFatal: boolean;
   readonly limits: FormationLimits;
   readonly signal: AbortSignal;
 }
 
-interface Seen {
+interface ObservedNode {
   readonly process: FormationNode;
   /** null: it does not respond. */
   readonly phase: NodePhase | null;
@@ -73,8 +111,8 @@ function waitFor(why: string): Step {
 
 const done: Step = { type: "done" };
 
-/** Rejections that pass by themselves: a change under way, an election, a lagging learner. */
-const passing: ReadonlySet<string> = new Set([
+/** Transient rejections: a pending change, an election, a lagging learner. */
+const transientReasons: ReadonlySet<string> = new Set([
   "changePending",
   "leaderNotReady",
   "notLeader",
@@ -106,7 +144,7 @@ export class Formation {
       { everyMs: limits.pollMs, withinMs: limits.settleMs, signal },
     );
     if (outcome.type !== "timedOut") return;
-    throw new LaunchError(`the cluster is not complete after ${limits.settleMs / 1_000} s: ${why}`);
+    throw new LaunchError(`the cluster isn't ready after ${limits.settleMs / 1_000} s: ${why}`);
   }
 
   /**
@@ -115,13 +153,13 @@ export class Formation {
    */
   async hasQuorum(): Promise<boolean> {
     await this.#waitForResponses();
-    const seen = await this.#look();
+    const seen = await this.#observe();
     if (seen.every(isWithoutData)) return false;
     return (await this.#findLostQuorum(seen)) === null;
   }
 
   /** Returns null if the quorum is intact, or if the survivors can't report on it now. */
-  async #findLostQuorum(seen: readonly Seen[]): Promise<LostQuorum | null> {
+  async #findLostQuorum(seen: readonly ObservedNode[]): Promise<LostQuorum | null> {
     const withData = seen.filter((one) => !isWithoutData(one));
     const asked = seen
       .filter(isFormed)
@@ -135,16 +173,18 @@ export class Formation {
     }
   }
 
-  /** Every process must respond, ready or not; one that dies first is told with its log. */
+  /** Every process must respond, ready or not; if one exits first, the error has its log. */
   async #waitForResponses(): Promise<void> {
     const { limits, signal } = this.#parts;
-    let silent: readonly Seen[] = [];
+    let silent: readonly ObservedNode[] = [];
     const outcome = await poll(
       async () => {
         const dead = this.#parts.running().find((process) => !process.isRunning);
         if (dead !== undefined && this.#parts.deadIsFatal)
           throw dead.explainFailure("did not start");
-        silent = (await this.#look()).filter(({ phase }) => phase === null || phase === "starting");
+        silent = (await this.#observe()).filter(
+          ({ phase }) => phase === null || phase === "starting",
+        );
         return silent.length === 0 ? true : null;
       },
       { everyMs: limits.pollMs, withinMs: limits.responseMs, signal },
@@ -154,11 +194,11 @@ export class Formation {
     throw first.process.explainFailure(`does not respond after ${limits.responseMs / 1_000} s`);
   }
 
-  async #look(): Promise<readonly Seen[]> {
-    return await Promise.all(this.#parts.running().map((process) => this.#lookAt(process)));
+  async #observe(): Promise<readonly ObservedNode[]> {
+    return await Promise.all(this.#parts.running().map((process) => this.#observeNode(process)));
   }
 
-  async #lookAt(process: FormationNode): Promise<Seen> {
+  async #observeNode(process: FormationNode): Promise<ObservedNode> {
     try {
       const readiness = await this.#at(process.node, (client) => client.readiness());
       const { phase, ready, reasons } = readiness;
@@ -170,7 +210,7 @@ export class Formation {
   }
 
   async #nextStep(): Promise<Step> {
-    const seen = await this.#look();
+    const seen = await this.#observe();
     const lost = seen.some(({ isReady }) => isReady) ? null : await this.#findLostQuorum(seen);
     if (lost !== null) throw new LaunchError(describeLostQuorum(lost));
     const damaged = seen.find(({ phase }) => phase === "corrupt");
@@ -186,24 +226,24 @@ export class Formation {
       this.#rememberCluster(cluster.clusterId);
       return await this.#change(seen, serving.process.node, cluster);
     } catch (error) {
-      if (isPassing(error)) return waitFor(messageOf(error));
+      if (isTransient(error)) return waitFor(messageOf(error));
       throw error;
     }
   }
 
   /** No node belongs to a cluster: the very first start, or everything was wiped. */
-  async #begin(seen: readonly Seen[]): Promise<Step> {
+  async #begin(seen: readonly ObservedNode[]): Promise<Step> {
     const [first] = seen.filter(({ process }) => this.#parts.wanted.has(process.node.id));
     if (first === undefined || first.phase !== "blank") return waitFor("nodes are starting");
     if (seen.some(({ phase }) => phase !== "blank")) return waitFor("nodes are starting");
     if (this.#clusterId !== null) {
       throw new LaunchError(
-        `the data of every node is gone, although cluster ${this.#clusterId} was made here.\n` +
-          "Bring the node directories back, or move the whole data directory away to begin again.",
+        `the data of every node is gone, although cluster ${this.#clusterId} was created here.\n` +
+          "Restore the node directories, or move the whole data directory away to start over.",
       );
     }
     const { node } = first.process;
-    this.#parts.say(`Making a new cluster of ${node.name}`);
+    this.#parts.print(`Bootstrapping a new cluster on ${node.name}`);
     const identity = await this.#at(node, (client) => client.admin.bootstrap());
     this.#rememberCluster(identity.clusterId);
     return done;
@@ -213,7 +253,7 @@ export class Formation {
     if (this.#clusterId === clusterId) return;
     if (this.#clusterId !== null) {
       throw new LaunchError(
-        `a node belongs to cluster ${clusterId}, but this directory is that of ${this.#clusterId}`,
+        `a node belongs to cluster ${clusterId}, but this directory belongs to ${this.#clusterId}`,
       );
     }
     this.#clusterId = clusterId;
@@ -221,12 +261,16 @@ export class Formation {
   }
 
   /** The first difference between the members that are and those that should be. */
-  async #change(seen: readonly Seen[], via: LocalNode, cluster: ClusterStatus): Promise<Step> {
+  async #change(
+    seen: readonly ObservedNode[],
+    via: LocalNode,
+    cluster: ClusterStatus,
+  ): Promise<Step> {
     const { wanted } = this.#parts;
     const former = seen.find(({ phase }) => phase === "removed");
     if (former !== undefined && wanted.has(former.process.node.id)) {
-      this.#parts.say(
-        `${former.process.node.name} was removed before; it comes back as a new member`,
+      this.#parts.print(
+        `${former.process.node.name} was removed earlier; adding it as a new member`,
       );
       await former.process.startOver();
       return done;
@@ -247,8 +291,8 @@ export class Formation {
   async #admit(node: LocalNode, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     const old = cluster.members.find(({ name }) => name === node.name);
     if (old !== undefined) {
-      this.#parts.say(
-        `${node.name} is empty although it is member ${old.id}: removing that member, ` +
+      this.#parts.print(
+        `${node.name} (member ${old.id}) has lost its data: removing the member, ` +
           "then adding the node as a new one",
       );
       await this.#at(via, (client) => client.admin.removeMember(old.id));
@@ -262,26 +306,28 @@ export class Formation {
     const added = await this.#at(via, (client) => client.admin.addMember(body));
     const { clusterId, nodeId, members } = added;
     await this.#at(node, (client) => client.admin.join({ clusterId, nodeId, members }));
-    this.#parts.say(`${node.name} joined as member ${nodeId}`);
+    this.#parts.print(`${node.name} joined as member ${nodeId}`);
     return done;
   }
 
   /** Takes a member out that is not wanted any more; leadership moves away from it first. */
   async #remove(extra: ClusterMember, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     if (cluster.leader?.id === extra.id) {
-      const heir = cluster.members.find(({ id, role }) => id !== extra.id && role === "voter");
-      this.#parts.say(`${extra.name} leads; handing over to ${heir?.name ?? "another voter"}`);
-      await this.#at(via, (client) => client.admin.transferLeader(heir?.id ?? null));
+      const successor = cluster.members.find(({ id, role }) => id !== extra.id && role === "voter");
+      this.#parts.print(
+        `${extra.name} is the leader; transferring to ${successor?.name ?? "another voter"}`,
+      );
+      await this.#at(via, (client) => client.admin.transferLeader(successor?.id ?? null));
       return done;
     }
-    this.#parts.say(`Removing ${extra.name} (member ${extra.id})`);
+    this.#parts.print(`Removing ${extra.name} (member ${extra.id})`);
     await this.#at(via, (client) => client.admin.removeMember(extra.id));
     return done;
   }
 
   /** Other HTTP ports than last time: the members' announced addresses follow. */
   async #announceAddresses(
-    seen: readonly Seen[],
+    seen: readonly ObservedNode[],
     via: LocalNode,
     cluster: ClusterStatus,
   ): Promise<boolean> {
@@ -295,7 +341,7 @@ export class Formation {
     return false;
   }
 
-  #judgeMembers(seen: readonly Seen[], cluster: ClusterStatus): Step {
+  #judgeMembers(seen: readonly ObservedNode[], cluster: ClusterStatus): Step {
     const learner = cluster.members.find(({ role }) => role === "learner");
     if (learner !== undefined) return waitFor(`${learner.name} is still catching up`);
     const waiting = seen.filter(isWanted(this.#parts.wanted)).filter(({ isReady }) => !isReady);
@@ -321,35 +367,35 @@ export class Formation {
   }
 }
 
-function isFormed({ phase }: Seen): boolean {
+function isFormed({ phase }: ObservedNode): boolean {
   return phase === "serving" || phase === "draining";
 }
 
-function isWithoutData({ phase }: Seen): boolean {
+function isWithoutData({ phase }: ObservedNode): boolean {
   return phase === "blank" || phase === "corrupt";
 }
 
 function damagedError(process: FormationNode): LaunchError {
   return process.explainFailure(
-    "found its data damaged and serves nothing. If the other nodes are whole, remove " +
-      `${process.node.dataDir} and start again: it gets a copy from them`,
+    "has corrupt data. If the other nodes are healthy, delete " +
+      `${process.node.dataDir} and start again: the node then copies the data from them`,
   );
 }
 
 function isWanted(wanted: ReadonlySet<number>) {
-  return ({ process }: Seen): boolean => wanted.has(process.node.id);
+  return ({ process }: ObservedNode): boolean => wanted.has(process.node.id);
 }
 
-function reasonsOf(seen: readonly Seen[]): string {
+function reasonsOf(seen: readonly ObservedNode[]): string {
   return seen
     .map(({ process, reasons }) => `${process.node.name}: ${reasons.join(", ") || "not ready"}`)
     .join("; ");
 }
 
-/** True when looking again may show that it is done, or that it can be done now. */
-function isPassing(error: unknown): boolean {
+/** True if a later attempt may succeed, or find that the change was made. */
+function isTransient(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
-  if (error.code === "CHANGE_REJECTED") return passing.has(error.problem?.reason ?? "");
-  // Unknown outcomes too: the next look tells what became of the change.
+  if (error.code === "CHANGE_REJECTED") return transientReasons.has(error.problem?.reason ?? "");
+  // Unknown outcomes too: the next observation shows whether the change was made.
   return error.retryable || error.code === "OUTCOME_UNKNOWN";
 }

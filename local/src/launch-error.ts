@@ -1,6 +1,4 @@
-/**
- * What keeps the local cluster from running, said so that it can be mended; shown without a stack.
- */
+/** The local cluster can't run. The message explains how to fix it, so no stack is shown. */
 export class LaunchError extends Error {
   override readonly name = "LaunchError";
 }

@@ -26,17 +26,16 @@ export const NODES_DEFAULT = 3;
 export const NODES_MAX = 9;
 
 const variables = {
-  NODES: "how many nodes, 1 to 9 (default 3, or as many as the data directory has)",
+  NODES: "number of nodes, 1 to 9 (default 3, or the number in the data directory)",
   KV_DATA: "the data directory (default .data)",
-  HTTP_PORT_BASE: "node N answers HTTP on this + N (default 5000)",
-  PEER_PORT_BASE: "node N talks to the others on this + N (default 5100)",
-  METRICS_PORT_BASE: "node N shows metrics on this + N (default 8000)",
-  ETCD_PORT_BASE:
-    "clients of etcd reach the leader on this port, node N on this + N (default 2379)",
-  BALANCER_PORT: "the balancer's port (default 6500)",
-  RESTORE: "a backup file to begin a new cluster with; needs a KV_DATA without one",
-  RECOVER: "1: if a majority has lost its data, continue with the most advanced survivor's",
-  TLS: "1: clients use TLS, with certificates made here (default 0: plain HTTP)",
+  HTTP_PORT_BASE: "node N serves HTTP on this port + N (default 5000)",
+  PEER_PORT_BASE: "node N listens for peers on this port + N (default 5100)",
+  METRICS_PORT_BASE: "node N serves metrics on this port + N (default 8000)",
+  ETCD_PORT_BASE: "etcd API of the leader; node N serves it on this port + N (default 2379)",
+  BALANCER_PORT: "port of the load balancer (default 6500)",
+  RESTORE: "backup file to restore into a new cluster; KV_DATA must not have a cluster",
+  RECOVER: "1: after a loss of quorum, start a new cluster from the most up-to-date survivor",
+  TLS: "1: clients use TLS, with generated certificates (default 0: plain HTTP)",
   SAMPLES: "1: show the sample operations again, not only at the first start",
 } as const;
 

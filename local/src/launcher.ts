@@ -1,12 +1,13 @@
 /**
  * The local cluster as a whole: directory, node processes, formation, balancer, token. Owns their
- * order of starting and stopping; knows nothing of the terminal but a `say`.
+ * order of starting and stopping; knows nothing of the terminal but a `print`.
  */
 import { readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
 import { Balancer } from "./balancer/balancer.ts";
 import { EtcdRelay } from "./balancer/etcd-relay.ts";
+import { renewPeerCertificates, startTls, stopTls } from "./certificates.ts";
 import { type ClusterDirectory, openClusterDirectory } from "./cluster-directory.ts";
 import { ConsoleSignIn } from "./console-sign-in.ts";
 import { defaultFormationLimits, Formation, type FormationNode } from "./formation.ts";
@@ -18,15 +19,12 @@ import {
   type LocalNode,
   NODES_DEFAULT,
 } from "./launch-settings.ts";
-import type { LiveNode } from "./live-status.ts";
-import { startTls, stopTls } from "./local-tls.ts";
-import { defaultNodeProcessLimits, NodeProcess } from "./node-process.ts";
-import { stopOrphans } from "./orphans.ts";
-import { renewPeerCertificates } from "./peer-certificates.ts";
+import { defaultNodeProcessLimits, NodeProcess, stopOrphans } from "./node-process.ts";
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
 import { finishRecovery, type RecoveryParts, recover } from "./recovery.ts";
 import { restoreNode } from "./restore-node.ts";
+import type { LiveNode } from "./screen.ts";
 
 const TOKEN_TTL_SECONDS = 7 * 24 * 3_600;
 const TOKEN_RENEW_MS = 24 * 3_600 * 1_000;
@@ -37,7 +35,7 @@ const CONSOLE_TOKEN_TTL_SECONDS = 12 * 3_600;
 export interface LauncherParts {
   readonly settings: LaunchSettings;
   readonly env: NodeJS.ProcessEnv;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
 }
 
 export class Launcher {
@@ -49,7 +47,7 @@ export class Launcher {
   #wanted: ReadonlySet<number> = new Set();
   readonly #signIn = new ConsoleSignIn({
     mintToken: () => this.#mintToken(CONSOLE_TOKEN_TTL_SECONDS),
-    onUsed: () => this.#parts.say(`New link: ${this.consoleLink}`),
+    onUsed: () => this.#parts.print(`New link: ${this.consoleLink}`),
   });
   #balancer: Balancer | null = null;
   #relay: EtcdRelay | null = null;
@@ -78,7 +76,7 @@ export class Launcher {
     return this.#isNew;
   }
 
-  /** Signs in whoever opens it first. */
+  /** A one-time sign-in link for the console. */
   get consoleLink(): string {
     return this.#signIn.link(this.address);
   }
@@ -103,15 +101,15 @@ export class Launcher {
   }
 
   async #start(): Promise<void> {
-    const { settings, say } = this.#parts;
+    const { settings, print } = this.#parts;
     const directory = openClusterDirectory(settings, NODES_DEFAULT);
     this.#directory = directory;
     this.#isNew = directory.record.clusterId === null && settings.restoreFile === null;
-    for (const notice of directory.notices) say(notice);
+    for (const notice of directory.notices) print(notice);
     this.#assertPeerPorts(directory);
     const count = settings.nodes ?? directory.record.nodes;
     this.#wanted = new Set(Array.from({ length: count }, (_, i) => i + 1));
-    await stopOrphans(this.#nodesToRun(directory), say);
+    await stopOrphans(this.#nodesToRun(directory), print);
     const isRecovered = finishRecovery(this.#recoveryParts);
     const nodes = this.#nodesToRun(directory);
     const ports = neededPorts(settings, nodes);
@@ -137,8 +135,8 @@ export class Launcher {
     await this.#startBalancer();
   }
 
-  /** The wanted nodes as the balancer has found them last. */
-  look(): readonly LiveNode[] {
+  /** The nodes, with the results of the balancer's latest health checks. */
+  nodeStates(): readonly LiveNode[] {
     const found = this.#balancer?.status().nodes ?? [];
     return this.nodes.map(({ name, clientAddress, pid }) => {
       const seen = found.find(({ url }) => url === clientAddress);
@@ -153,7 +151,7 @@ export class Launcher {
     const client = new KVStoreClient({ endpoints: this.address, auth });
     try {
       const { keys, revision } = await client.status();
-      return revision <= 1 ? "the store is new" : `found ${keys} keys at revision ${revision}`;
+      return revision <= 1 ? "The store is empty" : `Found ${keys} keys at revision ${revision}`;
     } finally {
       await client.close();
     }
@@ -163,7 +161,7 @@ export class Launcher {
   async stop(): Promise<void> {
     this.#stopping.abort();
     if (this.#tokenTimer !== null) clearInterval(this.#tokenTimer);
-    // Whoever called `start` is told how that ended; here it only must have ended.
+    // The caller of `start` gets its error. Here it only has to be finished.
     await Promise.allSettled([this.#starting, this.#forming]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
@@ -173,16 +171,16 @@ export class Launcher {
 
   /** Puts a backup into the first node; the others join it and receive its state. */
   async #restore(directory: ClusterDirectory): Promise<void> {
-    const { settings, env, say } = this.#parts;
+    const { settings, env, print } = this.#parts;
     const { restoreFile } = settings;
     if (restoreFile === null) return;
     if (directory.record.clusterId !== null) {
       throw new LaunchError(
         `${directory.path} has a cluster already; RESTORE makes a new one.\n` +
-          "Set KV_DATA to another directory, or leave RESTORE out.",
+          "Set KV_DATA to another directory, or unset RESTORE.",
       );
     }
-    say(`Restoring ${restoreFile}`);
+    print(`Restoring ${restoreFile}`);
     const signal = this.#stopping.signal;
     const node = describeNode(settings, 1);
     await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal });
@@ -214,7 +212,7 @@ export class Launcher {
   }
 
   #assertNotStopping(): void {
-    if (this.#stopping.signal.aborted) throw new LaunchError("it was told to stop");
+    if (this.#stopping.signal.aborted) throw new LaunchError("interrupted");
   }
 
   /** The wanted nodes, and members of the last run: those must take part until they are removed. */
@@ -235,13 +233,13 @@ export class Launcher {
   }
 
   #startNodes(nodes: readonly LocalNode[]): void {
-    const { env, say } = this.#parts;
+    const { env, print } = this.#parts;
     for (const node of nodes) {
       const process = new NodeProcess(node, {
         secrets: this.#openDirectory.secrets,
         env,
         limits: defaultNodeProcessLimits,
-        say,
+        print,
         onRestarted: () => this.#formAgain(node),
       });
       this.#processes.set(node.id, process);
@@ -249,7 +247,7 @@ export class Launcher {
     }
   }
 
-  /** A node that died may come back blank: whether it must be admitted again is for looking. */
+  /** A restarted node may be blank, and then has to be added again. */
   #formAgain({ id, name }: LocalNode): void {
     const diedAtMs = this.#processes.get(id)?.diedAtMs ?? performance.now();
     this.#forming = this.#forming.then(async () => {
@@ -257,9 +255,9 @@ export class Launcher {
       try {
         await this.#formation({ deadIsFatal: false }).settle();
         const seconds = ((performance.now() - diedAtMs) / 1_000).toFixed(1);
-        if (!this.#stopping.signal.aborted) this.#parts.say(`${name} is back after ${seconds} s`);
+        if (!this.#stopping.signal.aborted) this.#parts.print(`${name} is back after ${seconds} s`);
       } catch (error) {
-        this.#parts.say(messageOf(error));
+        this.#parts.print(messageOf(error));
       }
     });
   }
@@ -272,7 +270,7 @@ export class Launcher {
       auth: { tokenFile: directory.tokenFile },
       clusterId: directory.record.clusterId,
       onBootstrapped: (clusterId) => directory.update({ clusterId }),
-      say: this.#parts.say,
+      print: this.#parts.print,
       deadIsFatal,
       limits: defaultFormationLimits,
       signal: this.#stopping.signal,
@@ -305,8 +303,8 @@ export class Launcher {
   }
 
   #setAside(node: LocalNode): void {
-    const place = this.#openDirectory.setAside(node);
-    this.#parts.say(`What ${node.name} had is in ${place}; delete it when you like`);
+    const target = this.#openDirectory.setAside(node);
+    this.#parts.print(`Moved the directory of ${node.name} to ${target}. You can delete it`);
   }
 
   async #startBalancer(): Promise<void> {
@@ -336,7 +334,7 @@ export class Launcher {
 
   /** The leader's, if there is one: writes go there in any case. */
   #chooseEtcdPort(): number | null {
-    const ready = this.look().filter(({ isReady }) => isReady);
+    const ready = this.nodeStates().filter(({ isReady }) => isReady);
     const chosen = ready.find(({ isLeader }) => isLeader) ?? ready[0];
     return this.nodes.find(({ name }) => name === chosen?.name)?.etcdPort ?? null;
   }
@@ -356,7 +354,7 @@ export class Launcher {
 
   #renewTokenLater(): void {
     this.#renewToken().catch((error: unknown) => {
-      this.#parts.say(`the token could not be renewed: ${messageOf(error)}`);
+      this.#parts.print(`Couldn't renew the token: ${messageOf(error)}`);
     });
   }
 }

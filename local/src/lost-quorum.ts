@@ -41,7 +41,7 @@ export function describeLostQuorum({ voters, lost }: LostQuorum): string {
     `the data of ${lost.join(", ")} is gone or damaged ` +
     `(${lost.length} of ${voters.length} voters), so no leader can be elected. ` +
     "Waiting won't help.\n" +
-    "Put the data directories back, or start a new cluster from the most advanced survivor:\n\n" +
+    "Restore the data directories, or start a new cluster from the most up-to-date survivor:\n\n" +
     "  RECOVER=1 make run\n\n" +
     "That keeps the old directories. Writes that reached only the lost nodes will be missing."
   );

@@ -1,9 +1,9 @@
 /** The configuration file of a node of the local cluster. Written again at every start. */
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { peerCertificateFiles } from "./certificates.ts";
 import type { SecretFiles } from "./cluster-directory.ts";
 import { LOCAL_HOST, type LocalNode } from "./launch-settings.ts";
-import { peerCertificateFiles } from "./peer-certificates.ts";
 import { writePrivateFile } from "./private-files.ts";
 
 /** YAML; every string is quoted as JSON, which YAML reads alike. */

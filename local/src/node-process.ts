@@ -3,15 +3,145 @@
  * within a bound. It has a process group of its own, so that Ctrl-C reaches the launcher only,
  * which then stops the nodes in order.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, rmSync } from "node:fs";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { SecretFiles } from "./cluster-directory.ts";
-import { LaunchError, messageOf } from "./launch-error.ts";
+import { LaunchError, messageOf, systemCodeOf } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
 import { nodeEnvironment, writeNodeConfig } from "./node-config.ts";
-import { openLog, readLogTail } from "./node-log.ts";
 import { writePrivateFile } from "./private-files.ts";
+
+/** A longer log is put aside (log.1) when its node starts. */
+const LOG_BYTES_MAX = 33_554_432;
+const TAIL_BYTES = 65_536;
+
+/** Opens a log for appending. @returns a file descriptor for the child */
+function openLog(path: string): number {
+  if (existsSync(path) && statSync(path).size > LOG_BYTES_MAX) renameSync(path, `${path}.1`);
+  return openSync(path, "a", 0o600);
+}
+
+/** The last lines, made readable. Empty when there is no log. */
+function readLogTail(path: string, lines: number): string[] {
+  if (!existsSync(path)) return [];
+  const file = openSync(path, "r");
+  try {
+    const { size } = fstatSync(file);
+    const length = Math.min(size, TAIL_BYTES);
+    const bytes = Buffer.alloc(length);
+    readSync(file, bytes, 0, length, size - length);
+    const text = bytes.toString("utf8").trimEnd();
+    return text === "" ? [] : text.split("\n").slice(-lines).map(readable);
+  } finally {
+    closeSync(file);
+  }
+}
+
+const levels: Readonly<Record<number, string>> = {
+  10: "trace",
+  20: "debug",
+  30: "info",
+  40: "warn",
+  50: "error",
+  60: "fatal",
+};
+
+/** A line of pino as `level message: error`; any other line as it is. */
+function readable(line: string): string {
+  let fields: { level?: unknown; msg?: unknown; err?: { message?: unknown } | null };
+  try {
+    fields = Object(JSON.parse(line));
+  } catch {
+    // Not JSON: what Node itself prints when it dies.
+    return line;
+  }
+  if (typeof fields.msg !== "string") return line;
+  const level = typeof fields.level === "number" ? levels[fields.level] : fields.level;
+  const error = fields.err?.message;
+  const cause = typeof error === "string" && !fields.msg.includes(error) ? `: ${error}` : "";
+  return `${typeof level === "string" ? level : "info"} ${fields.msg}${cause}`;
+}
+
+/**
+ * Nodes that an earlier launcher left behind because it was killed: found by their pid file, known
+ * by their command line, stopped before their ports and data are wanted again.
+ */
+const STOP_GRACE_MS = 15_000;
+const POLL_MS = 50;
+
+/** Stops what is left of earlier runs. @throws LaunchError when one does not stop */
+export async function stopOrphans(
+  nodes: readonly LocalNode[],
+  print: (line: string) => void,
+): Promise<void> {
+  for (const node of nodes) {
+    const pid = orphanOf(node);
+    if (pid === null) continue;
+    print(`${node.name} is still running from an earlier start (process ${pid}); stopping it`);
+    await stopProcess(pid, node);
+    rmSync(node.pidFile, { force: true });
+  }
+}
+
+/** The process of the pid file, if it lives and is that node: pids are used again by others. */
+function orphanOf(node: LocalNode): number | null {
+  if (!existsSync(node.pidFile)) return null;
+  const pid = Number(readFileSync(node.pidFile, "utf8").trim());
+  if (!Number.isSafeInteger(pid) || pid <= 1) return null;
+  return commandLineOf(pid).includes(node.configFile) ? pid : null;
+}
+
+/** Empty when there is no such process. */
+function commandLineOf(pid: number): string {
+  const file = `/proc/${pid}/cmdline`;
+  try {
+    if (existsSync("/proc/self/cmdline")) return readFileSync(file, "utf8");
+    return execFileSync("ps", ["-o", "command=", "-p", String(pid)], { encoding: "utf8" });
+  } catch {
+    // No such process, which is what was asked.
+    return "";
+  }
+}
+
+/** False when the process is gone. */
+function signal(pid: number, name: "SIGTERM" | "SIGKILL" | 0): boolean {
+  try {
+    process.kill(pid, name);
+    return true;
+  } catch (error) {
+    if (systemCodeOf(error) === "ESRCH") return false;
+    throw error;
+  }
+}
+
+async function stopProcess(pid: number, node: LocalNode): Promise<void> {
+  signal(pid, "SIGTERM");
+  if (await isGone(pid, STOP_GRACE_MS)) return;
+  signal(pid, "SIGKILL");
+  if (await isGone(pid, STOP_GRACE_MS)) return;
+  throw new LaunchError(`process ${pid} of ${node.name} cannot be stopped; kill it manually`);
+}
+
+async function isGone(pid: number, withinMs: number): Promise<boolean> {
+  const deadlineMs = performance.now() + withinMs;
+  // A zombie whose parent is gone is reaped by init; its command line is empty before that.
+  while (signal(pid, 0) && commandLineOf(pid) !== "") {
+    if (performance.now() > deadlineMs) return false;
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+  return true;
+}
 
 export interface NodeProcessLimits {
   /** Pause before a node that died is started again; doubles with each death in a row. */
@@ -34,19 +164,19 @@ export interface NodeProcessParts {
   readonly secrets: SecretFiles;
   readonly env: NodeJS.ProcessEnv;
   readonly limits: NodeProcessLimits;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** The node died and was started again. */
   readonly onRestarted: (node: LocalNode) => void;
 }
 
 const LOG_TAIL_LINES = 12;
 
-/** A program of the node, source or built as this file is, with the flags that this process has. */
+/** Arguments that run one of the node's scripts: source or built, like this file. */
 export function nodeCommand(name: "main" | "snapshot-tool"): readonly string[] {
   const root = join(import.meta.dirname, "../../node");
   const isSource = import.meta.filename.endsWith(".ts");
-  const program = join(root, isSource ? `src/bin/${name}.ts` : `dist/${name}.js`);
-  return [...process.execArgv, program];
+  const script = join(root, isSource ? `src/bin/${name}.ts` : `dist/${name}.js`);
+  return [...process.execArgv, script];
 }
 
 export class NodeProcess {
@@ -108,7 +238,7 @@ export class NodeProcess {
     try {
       writePrivateFile(pidFile, `${pid}\n`);
     } catch (error) {
-      this.#parts.say(
+      this.#parts.print(
         `${pidFile} of ${name} (process ${pid}) can't be written: ${messageOf(error)}`,
       );
     }
@@ -116,9 +246,10 @@ export class NodeProcess {
 
   /** What to say of a node that does not come up: how it ended and the end of its log. */
   explainFailure(what: string): LaunchError {
-    const ended = this.#lastExit === null ? "" : ` (it ended with ${this.#lastExit})`;
+    const ended = this.#lastExit === null ? "" : ` (${this.#lastExit})`;
     const tail = readLogTail(this.node.logFile, LOG_TAIL_LINES).map((line) => `    ${line}`);
-    const log = tail.length === 0 ? "" : `\n  the end of ${this.node.logFile}:\n${tail.join("\n")}`;
+    const log =
+      tail.length === 0 ? "" : `\n  last lines of ${this.node.logFile}:\n${tail.join("\n")}`;
     return new LaunchError(`${this.node.name} ${what}${ended}${log}`);
   }
 
@@ -132,7 +263,9 @@ export class NodeProcess {
     const { stopGraceMs } = this.#parts.limits;
     child.kill("SIGTERM");
     const force = setTimeout(() => {
-      this.#parts.say(`${this.node.name} did not stop within ${stopGraceMs / 1_000} s; killing it`);
+      this.#parts.print(
+        `${this.node.name} did not stop within ${stopGraceMs / 1_000} s; killing it`,
+      );
       child.kill("SIGKILL");
     }, stopGraceMs);
     await this.#exited;
@@ -150,12 +283,12 @@ export class NodeProcess {
   }
 
   #restartSoon(what: string): void {
-    const { limits, say } = this.#parts;
+    const { limits, print } = this.#parts;
     const livedMs = performance.now() - this.#startedAtMs;
     this.#deathsInARow = livedMs > limits.restartForgottenMs ? 1 : this.#deathsInARow + 1;
     const exponent = Math.min(this.#deathsInARow - 1, 16);
     const pauseMs = Math.min(limits.restartMaxMs, limits.restartBaseMs * 2 ** exponent);
-    say(`${this.node.name} ${what}; starting it again in ${pauseMs / 1_000} s`);
+    print(`${this.node.name} ${what}; restarting it in ${pauseMs / 1_000} s`);
     this.#restartTimer = setTimeout(() => {
       this.#restartTimer = null;
       this.#restart();

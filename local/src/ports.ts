@@ -29,7 +29,7 @@ export function neededPorts(
     },
     {
       port: node.etcdPort,
-      purpose: `the port of ${node.name} for clients of etcd`,
+      purpose: `the etcd port of ${node.name}`,
       variable: "ETCD_PORT_BASE",
     },
   ]);
@@ -40,7 +40,7 @@ export function neededPorts(
   };
   const relay: NeededPort = {
     port: settings.etcdPortBase,
-    purpose: "the port for clients of etcd",
+    purpose: "the balancer's etcd port",
     variable: "ETCD_PORT_BASE",
   };
   return [balancer, relay, ...ofNodes];
@@ -70,7 +70,7 @@ export async function assertFree(ports: readonly NeededPort[]): Promise<void> {
   }
   if (problems.length === 0) return;
   throw new LaunchError(
-    `${problems.join("\n")}\nStop what uses it (lsof -i :PORT shows it), or set the variable.`,
+    `${problems.join("\n")}\nTo find the process that uses a port, run lsof -i :PORT.`,
   );
 }
 
@@ -86,6 +86,6 @@ async function tryToListen({ port, purpose, variable }: NeededPort): Promise<str
   } catch (error) {
     const code = systemCodeOf(error);
     const why = code === "EADDRINUSE" ? "is in use" : `cannot be used (${messageOf(error)})`;
-    return `port ${port}, ${purpose}, ${why}; ${variable} moves it`;
+    return `port ${port}, ${purpose}, ${why}; set ${variable} to change it`;
   }
 }

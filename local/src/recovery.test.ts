@@ -38,7 +38,7 @@ function openWith(t: TestContext, directories: readonly string[]): RecoveryParts
   });
   directory.update({ clusterId: "old" });
   for (const directory of directories) mkdirSync(join(path, directory), { recursive: true });
-  return { settings, directory, env: {}, signal: t.signal, say: () => undefined };
+  return { settings, directory, env: {}, signal: t.signal, print: () => undefined };
 }
 
 test("a recovery that wasn't committed is discarded", (t) => {

@@ -27,7 +27,7 @@ export interface RecoveryParts {
   readonly directory: ClusterDirectory;
   readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
 }
 
 /** The result of `snapshot-tool salvage --dry-run`. */
@@ -38,9 +38,9 @@ type Contents =
 
 /** All nodes must be stopped. @throws LaunchError; the old cluster is then unchanged */
 export async function recover(parts: RecoveryParts): Promise<void> {
-  const { settings, directory, say } = parts;
+  const { settings, directory, print } = parts;
   const survivor = await chooseSurvivor(parts);
-  say(`Recovering from ${survivor.name}. Writes that reached only other nodes are lost.`);
+  print(`Recovering from ${survivor.name}. Writes that reached only other nodes are lost.`);
   const first = describeNode(settings, 1);
   const unfinished = join(directory.path, UNFINISHED);
   const target = join(unfinished, basename(first.dataDir));
@@ -54,7 +54,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   const { identity, keys } = JSON.parse(output);
   writePrivateFile(join(unfinished, CLUSTER_ID_FILE), identity.clusterId);
   renameSync(unfinished, join(directory.path, COMMITTED));
-  say(`Recovered ${keys} keys as the new cluster ${identity.clusterId}`);
+  print(`Recovered ${keys} keys as the new cluster ${identity.clusterId}`);
   finishRecovery(parts);
 }
 
@@ -62,7 +62,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
  * Finishes a committed recovery, and discards one that wasn't committed. No node may be running.
  * @returns true if it finished one
  */
-export function finishRecovery({ settings, directory, say }: RecoveryParts): boolean {
+export function finishRecovery({ settings, directory, print }: RecoveryParts): boolean {
   rmSync(join(directory.path, UNFINISHED), { recursive: true, force: true });
   const committed = join(directory.path, COMMITTED);
   if (!existsSync(committed)) return false;
@@ -70,7 +70,7 @@ export function finishRecovery({ settings, directory, say }: RecoveryParts): boo
   directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
   for (const id of directory.nodeIds()) {
     const node = describeNode(settings, id);
-    say(`The old directory of ${node.name} is kept in ${directory.setAside(node)}`);
+    print(`The old directory of ${node.name} is kept in ${directory.setAside(node)}`);
   }
   const first = describeNode(settings, 1);
   renameSync(committed, first.directory);
@@ -80,13 +80,13 @@ export function finishRecovery({ settings, directory, say }: RecoveryParts): boo
 
 /** Reports what each node has, and returns the member with the most advanced log. */
 async function chooseSurvivor(parts: RecoveryParts): Promise<LocalNode> {
-  const { settings, directory, say } = parts;
+  const { settings, directory, print } = parts;
   const { clusterId } = directory.record;
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
   for (const node of directory.nodeIds().map((id) => describeNode(settings, id))) {
     const words = ["salvage", node.dataDir, "--dry-run"];
     const contents: Contents = JSON.parse(await runSnapshotTool(words, { ...parts, node }));
-    say(`  ${node.name}: ${describeContents(contents, clusterId)}`);
+    print(`  ${node.name}: ${describeContents(contents, clusterId)}`);
     const isOurs = contents.state === "member" && contents.clusterId === clusterId;
     if (isOurs && contents.lastIndex > 0) survivors.push({ ...contents, node });
   }

@@ -31,7 +31,7 @@ export async function restoreNode(node: LocalNode, parts: RestoreParts): Promise
 }
 
 /**
- * The tool takes the node's place in its pid file, so that `stopOrphans` finds a restore that has
+ * The tool's pid goes into the node's pid file, so that `stopOrphans` finds a restore that has
  * outlived a killed launcher.
  * @returns the JSON document that the tool prints
  * @throws LaunchError with the tool's message

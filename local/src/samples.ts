@@ -10,7 +10,7 @@ import { request as httpRequest } from "undici";
 export interface SampleParts {
   readonly address: string;
   readonly token: string;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
 }
 
 interface SampleRequest {
@@ -39,7 +39,7 @@ function base64(text: string): string {
 
 class SampleRun {
   readonly #parts: SampleParts;
-  /** Nobody else writes here. */
+  /** A random prefix that no other client uses. */
   readonly prefix = `sample-${randomBytes(6).toString("hex")}/`;
   unexpected = 0;
 
@@ -48,7 +48,7 @@ class SampleRun {
   }
 
   async send(request: SampleRequest): Promise<SampleResponse> {
-    const { address, token, say } = this.#parts;
+    const { address, token, print } = this.#parts;
     const response = await httpRequest(`${address}${request.path}`, {
       method: request.method,
       headers: { ...request.headers, authorization: `Bearer ${token}` },
@@ -64,11 +64,11 @@ class SampleRun {
     const condition = Object.entries(request.headers ?? {})
       .filter(([name]) => name.startsWith("if-"))
       .map(([name, value]) => `  ${name}: ${value}`);
-    say(`  ${request.title}`);
-    say(`    ${request.method} ${request.path}${condition.join("")}${shown("  ", request.body)}`);
+    print(`  ${request.title}`);
+    print(`    ${request.method} ${request.path}${condition.join("")}${shown("  ", request.body)}`);
     const mark = isExpected ? "" : `  (expected ${request.expect.join(" or ")})`;
     const tag = etag === "" ? "" : `  ETag ${etag}`;
-    say(`    → ${status}${tag}  ${node}${shown("  ", summary(status, body))}${mark}`);
+    print(`    → ${status}${tag}  ${node}${shown("  ", summary(status, body))}${mark}`);
     return { status, etag, body };
   }
 }
@@ -106,7 +106,7 @@ async function runSingleKeys(run: SampleRun): Promise<void> {
   await run.send({ title: "put", method: "PUT", path, body: "hello", expect: [201] });
   const read = await run.send({ title: "get", method: "GET", path, expect: [200] });
   await run.send({
-    title: "compare-and-set: the revision is as we read it",
+    title: "compare-and-set: succeeds with the current revision",
     method: "PUT",
     path,
     headers: { "if-match": read.etag },
@@ -167,7 +167,7 @@ async function runManyKeys(run: SampleRun): Promise<void> {
     expect: [200],
   });
   await run.send({
-    title: "get what is deleted",
+    title: "get a deleted key",
     method: "GET",
     path: `/v1/kv/${run.prefix}greeting`,
     expect: [404],

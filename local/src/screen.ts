@@ -1,6 +1,95 @@
-/** What `make run` shows once the cluster stands: addresses, the token, lines to paste. Pure. */
+/** What `make run` prints: a summary for logs and pipes, and a live status for terminals. */
 import { relative } from "node:path";
+import type { WriteStream } from "node:tty";
+import { stripVTControlCharacters, styleText } from "node:util";
 import { LOCAL_HOST, type LocalNode } from "./launch-settings.ts";
+
+/** Moves up, and clears from there. */
+function clearLast(rows: number): string {
+  return rows === 0 ? "" : `\x1b[${rows}A\r\x1b[J`;
+}
+
+/** Keeps status lines at the bottom of a terminal, below the lines that scroll. */
+export class LiveScreen {
+  readonly #terminal: Pick<WriteStream, "columns" | "write">;
+  #lines: readonly string[] = [];
+
+  constructor(terminal: Pick<WriteStream, "columns" | "write">) {
+    this.#terminal = terminal;
+  }
+
+  /** Adds a line above those that stay. */
+  print(line: string): void {
+    this.#replace(`${line}\n`, this.#lines);
+  }
+
+  /** Replaces those that stay. */
+  show(lines: readonly string[]): void {
+    if (lines.join("\n") !== this.#lines.join("\n")) this.#replace("", lines);
+  }
+
+  #replace(above: string, lines: readonly string[]): void {
+    const shown = lines.map((line) => `${line}\n`).join("");
+    this.#terminal.write(`${clearLast(this.#rows())}${above}${shown}`);
+    this.#lines = lines;
+  }
+
+  /** A line that is longer than the terminal is wide takes several. */
+  #rows(): number {
+    const columns = Math.max(1, this.#terminal.columns);
+    const rowsOf = (line: string): number =>
+      Math.max(1, Math.ceil(stripVTControlCharacters(line).length / columns));
+    return this.#lines.reduce((sum, line) => sum + rowsOf(line), 0);
+  }
+}
+
+export interface LiveNode {
+  readonly name: string;
+  readonly clientAddress: string;
+  /** null while the process is down. */
+  readonly pid: number | null;
+  readonly isReady: boolean;
+  readonly isLeader: boolean;
+}
+
+export interface LiveStatusParts {
+  readonly nodes: readonly LiveNode[];
+  readonly consoleLink: string;
+  readonly dataDir: string;
+  /** What a shell needs before `kv` finds the cluster. */
+  readonly preparation: readonly string[];
+}
+
+function stateOf({ pid, isReady }: LiveNode): readonly ["green" | "yellow" | "red", string] {
+  if (pid === null) return ["red", "down"];
+  return isReady ? ["green", "ready"] : ["yellow", "not ready"];
+}
+
+export function renderLiveStatus(parts: LiveStatusParts): string[] {
+  const { nodes, consoleLink, dataDir, preparation } = parts;
+  const rows = nodes.map((node) => {
+    const [color, word] = stateOf(node);
+    const role = node.isLeader ? "leader" : "";
+    const address = styleText("dim", `${node.clientAddress}  pid ${node.pid ?? "–"}`);
+    const name = styleText("bold", node.name);
+    return `  ${name}  ${styleText(color, `● ${word.padEnd(9)}`)}  ${role.padEnd(6)}  ${address}`;
+  });
+  return [
+    "",
+    ...rows,
+    "",
+    "  Web console (one-time sign-in link):",
+    `    ${styleText("cyan", consoleLink)}`,
+    "",
+    "  Or try this in another terminal:",
+    ...preparation.map((line) => `    ${line}`),
+    "    npx kv put greeting hello",
+    "    npx kv watch --prefix greet",
+    "    npx kv lock demo -- sleep 10",
+    "",
+    styleText("dim", `  Data, keys, logs and a token: ${dataDir}. Ctrl-C stops everything.`),
+  ];
+}
 
 export interface ScreenParts {
   readonly nodes: readonly (LocalNode & { readonly pid: number | null })[];
@@ -15,8 +104,8 @@ export interface ScreenParts {
   readonly cwd: string;
 }
 
-/** A path as somebody in the directory `cwd` types it. */
-export function placeIn(cwd: string, path: string): string {
+/** The path relative to `cwd` if it's below it, or else unchanged. */
+export function displayPath(cwd: string, path: string): string {
   const below = relative(cwd, path);
   return below.startsWith("..") ? path : below || ".";
 }
@@ -25,27 +114,27 @@ export type Found = Omit<ScreenParts, "token" | "nodes">;
 
 /** `kv` finds a cluster with the default settings by itself. */
 function isFound({ balancer, tokenFile, cwd }: Found): boolean {
-  return balancer.endsWith("://127.0.0.1:6500") && placeIn(cwd, tokenFile) === ".data/token";
+  return balancer.endsWith("://127.0.0.1:6500") && displayPath(cwd, tokenFile) === ".data/token";
 }
 
 /** The line that lets `kv` find the cluster in a shell; none with the default settings. */
 export function exportLine(parts: Found): readonly string[] {
   if (isFound(parts)) return [];
   const { balancer, caFile, tokenFile, cwd } = parts;
-  const trust = caFile === null ? "" : ` KV_CA_FILE=${placeIn(cwd, caFile)}`;
-  return [`export KV_ENDPOINTS=${balancer} KV_TOKEN_FILE=${placeIn(cwd, tokenFile)}${trust}`];
+  const trust = caFile === null ? "" : ` KV_CA_FILE=${displayPath(cwd, caFile)}`;
+  return [`export KV_ENDPOINTS=${balancer} KV_TOKEN_FILE=${displayPath(cwd, tokenFile)}${trust}`];
 }
 
 function kvFlagsOf(parts: Found): string {
   if (isFound(parts)) return "";
   const { balancer, caFile, tokenFile, cwd } = parts;
-  const trust = caFile === null ? "" : ` --ca-file ${placeIn(cwd, caFile)}`;
-  return ` --endpoints ${balancer} --token-file ${placeIn(cwd, tokenFile)}${trust}`;
+  const trust = caFile === null ? "" : ` --ca-file ${displayPath(cwd, caFile)}`;
+  return ` --endpoints ${balancer} --token-file ${displayPath(cwd, tokenFile)}${trust}`;
 }
 
 export function describeCluster(parts: ScreenParts): string[] {
   const { balancer, nodes, token, caFile, cwd } = parts;
-  const place = (path: string): string => placeIn(cwd, path);
+  const shown = (path: string): string => displayPath(cwd, path);
   const rows = nodes.map((node) => [
     node.name,
     node.clientAddress,
@@ -53,19 +142,19 @@ export function describeCluster(parts: ScreenParts): string[] {
     `http://${LOCAL_HOST}:${node.metricsPort}/metrics`,
     String(node.pid ?? "-"),
   ]);
-  const header = ["", "HTTP", "peers", "metrics", "process"];
+  const header = ["", "HTTP", "peers", "metrics", "pid"];
   const balancerRow = ["balancer", balancer, "", `${balancer}/balancer/status`, ""];
-  const cacert = caFile === null ? "" : ` --cacert ${place(caFile)}`;
+  const cacert = caFile === null ? "" : ` --cacert ${shown(caFile)}`;
   const curl = `curl${cacert} -H "Authorization: Bearer $KV_TOKEN"`;
   return [
     "",
     ...table([header, ...rows, balancerRow]).map((line) => `  ${line}`),
     "",
-    "The console, in your browser; this link signs you in, once:",
+    "Web console (one-time sign-in link):",
     "",
     parts.consoleLink,
     "",
-    `A token that may do everything (also in ${place(parts.tokenFile)}):`,
+    `Admin token (also in ${shown(parts.tokenFile)}):`,
     "",
     `export KV_TOKEN=${token}`,
     "",
@@ -80,8 +169,8 @@ export function describeCluster(parts: ScreenParts): string[] {
     caFile === null
       ? "Clients use plain HTTP, on this machine only. `TLS=1 make run` uses TLS."
       : "Clients use TLS. The balancer decrypts their requests and encrypts them for the nodes.",
-    `Data, keys, logs: ${place(parts.dataDir)}. Try kill -9 on a node: it comes back.`,
-    "Ctrl-C stops everything; the data stays.",
+    `Data, keys, logs: ${shown(parts.dataDir)}. If you kill -9 a node, it's restarted.`,
+    "Ctrl-C stops everything and keeps the data.",
   ];
 }
 

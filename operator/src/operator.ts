@@ -242,15 +242,15 @@ class Work {
 function createHealth({ view, metrics }: OperatorParts): HealthServer {
   const synced = () => ({
     name: "synced",
-    fault: view.caches?.hasSynced === true ? null : "not everything has been listed yet",
+    error: view.caches?.hasSynced === true ? null : "not everything has been listed yet",
   });
   const contact = () => ({
     name: "contact",
-    fault: view.caches?.isFresh === true ? null : "a watch has heard nothing for five minutes",
+    error: view.caches?.isFresh === true ? null : "a watch has heard nothing for five minutes",
   });
   const workers = () => {
     const isStuck = (view.queue?.longestMs ?? 0) > STUCK_AFTER_MS;
-    return { name: "workers", fault: isStuck ? "a pass does not end" : null };
+    return { name: "workers", error: isStuck ? "a pass does not end" : null };
   };
   return new HealthServer({
     live: () => [workers()],

@@ -11,15 +11,15 @@ const units: Readonly<Record<MetricDoc["unit"], string>> = {
   info: "1",
 };
 
-function row({ name, type, labels, unit, meaning }: MetricDoc): string {
+function row({ name, type, labels, unit, help }: MetricDoc): string {
   const shown = labels.map((label) => `\`${label}\``).join(" ");
-  return `| \`${name}\` | ${type} | ${shown} | ${units[unit]} | ${meaning} |`;
+  return `| \`${name}\` | ${type} | ${shown} | ${units[unit]} | ${help} |`;
 }
 
 function section(group: (typeof metricGroups)[number]): string {
   return `## ${group.title}
 
-| Name | Type | Labels | Unit | Meaning |
+| Name | Type | Labels | Unit | Description |
 |---|---|---|---|---|
 ${group.metrics.map(row).join("\n")}
 `;
@@ -33,15 +33,15 @@ function page(): string {
 # Metrics
 
 Each node serves them in the Prometheus text format under \`/metrics\` on its metrics port
-(\`listen.metrics\`), without a token. A metric that a node cannot know now
-(a blank node has no keys) is absent, not zero. No label takes values from clients: \`route\` is a
+(\`listen.metrics\`), without a token. A metric without a value (a blank node has no keys) is
+omitted, not zero. No label takes values from clients: \`route\` is a
 route of the API, \`code\` a code of [the error table](errors.md), \`peer\` a member's name.
 
 ${metricGroups.map(section).join("\n")}
 ## Node.js and the operating system
 
 The standard metrics \`process_*\` and \`nodejs_*\` of prom-client are on the same page. Worth an
-alert: \`nodejs_eventloop_lag_p99_seconds\` (the loop must turn many times in an election timeout),
+alert: \`nodejs_eventloop_lag_p99_seconds\` (it must stay far below the election timeout),
 \`process_resident_memory_bytes\`, \`process_open_fds\` against \`process_max_fds\`.
 `;
 }

@@ -6,16 +6,16 @@ import {
 } from "../../operator/src/controller/index.ts";
 import type { Generator } from "../generator.ts";
 
-type SettingDoc = (typeof settingsTable)[keyof typeof settingsTable];
+type SettingDoc = (typeof settingsTable)[number];
 
-function settingRow({ env, flag, default: fallback, meaning }: SettingDoc): string {
-  const shown = fallback === null ? "must be given" : fallback === "" ? "empty" : `\`${fallback}\``;
-  return `| \`${env}\` | \`--${flag}\` | ${shown} | ${meaning} |`;
+function settingRow({ env, flag, default: fallback, description }: SettingDoc): string {
+  const shown = fallback === null ? "required" : fallback === "" ? "empty" : `\`${fallback}\``;
+  return `| \`${env}\` | \`--${flag}\` | ${shown} | ${description} |`;
 }
 
-function metricRow({ name, type, labels, meaning }: OperatorMetricDoc): string {
+function metricRow({ name, type, labels, help }: OperatorMetricDoc): string {
   const named = labels.map((label) => `\`${label}\``).join(" ");
-  return `| \`${name}\` | ${type} | ${named} | ${meaning} |`;
+  return `| \`${name}\` | ${type} | ${named} | ${help} |`;
 }
 
 function page(): string {
@@ -25,32 +25,32 @@ function page(): string {
 
 ## Settings
 
-A flag wins over the environment variable, and that over the default. Unknown flags and values that
-are not understood end the process with exit code 2 and say what was wanted. The chart sets them
-from its values. Outside of a pod, \`KUBECONFIG\` names the cluster to speak to.
+A flag overrides the environment variable, which overrides the default. With an unknown flag or an
+invalid value, the operator exits with code 2. The chart sets the variables from its values. Outside
+a pod, \`KUBECONFIG\` selects the Kubernetes cluster.
 
-| Variable | Flag | Default | Meaning |
+| Variable | Flag | Default | Description |
 |---|---|---|---|
-${Object.values(settingsTable).map(settingRow).join("\n")}
+${settingsTable.map(settingRow).join("\n")}
 
 ## Probes
 
-One port serves \`/livez\` (a pass that does not end in ten minutes fails it), \`/readyz\`
+One port serves \`/livez\` (fails if a reconcile takes over ten minutes), \`/readyz\`
 (everything was listed, and every watch has heard from the API server within five minutes; a
 standby is ready, too), \`/startupz\` (everything was listed) and \`/metrics\`.
 
 ## Exit codes
 
-| Code | Meaning |
+| Code | Description |
 |---|---|
-| 0 | Stopped by SIGTERM or SIGINT: passes under way have ended, the Lease is given back |
-| 1 | A defect, or an API server that rejects what the operator needs: the log's last line says |
+| 0 | Stopped by SIGTERM or SIGINT: running reconciles have finished, and the Lease is released |
+| 1 | A bug, or the API server rejected a required request. See the last line of the log |
 | 2 | Settings, kubeconfig or the CRD are rejected (the CRD is absent, or older than the operator) |
-| 3 | The Lease was lost: another process acts now |
+| 3 | The Lease was lost: another process is the leader |
 
 ## Metrics
 
-| Name | Type | Labels | Meaning |
+| Name | Type | Labels | Description |
 |---|---|---|---|
 ${Object.values(metricTable).map(metricRow).join("\n")}
 

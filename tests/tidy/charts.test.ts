@@ -141,6 +141,6 @@ test("the Deployment sets what the operator must be given, and nothing it does n
   const needed = settings.filter((setting) => setting.default === null);
   for (const setting of needed) assert.ok(env.some(({ name }) => name === setting.env));
   assert.equal(env.find(({ name }) => name === "HTTP_PORT")?.value, `${ports[0]?.containerPort}`);
-  const stopSeconds = Number(settingsTable.stopSeconds.default);
+  const stopSeconds = Number(settings.find(({ name }) => name === "stopSeconds")?.default);
   assert.ok(terminationGracePeriodSeconds > stopSeconds, "passes under way end before the kill");
 });

@@ -1,6 +1,6 @@
 /**
  * One attempt at one node: passes the response to the client as it streams in, both ways with back
- * pressure, or tells its owner why there is none. A response "503, try again" is held back until it
+ * pressure, or reports why there is none. A response "503, try again" is held back until it
  * is known whether the request may be tried elsewhere.
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
@@ -68,14 +68,14 @@ export class Attempt implements Dispatcher.DispatchHandler {
   abandon(): void {
     this.#settle({ type: "abandoned" });
     this.#isOver = true;
-    this.cancel(new Error("the client went away"));
+    this.cancel(new Error("the client disconnected"));
   }
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
     const isRepeat = this.#controller !== null;
     const queuedMs = performance.now() - this.#startedMs;
     if (!isRepeat && this.#kind === "write" && queuedMs > QUEUED_MS_MAX) {
-      // Its headers tell too short a time. Without a controller it counts as not sent.
+      // The queue time in its headers is out of date. Without a controller it counts as not sent.
       controller.abort(new Error(`waited ${Math.round(queuedMs)} ms for a connection`));
       return;
     }
@@ -99,7 +99,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#settle({ type: "responded", latencyMs: performance.now() - this.#startedMs });
     this.#isResponding = true;
     const { response } = this.#owner;
-    // The node responded before the end of the body: nobody wants the rest of it.
+    // The node responded before the end of the body: the rest isn't needed.
     if (!response.req.complete) {
       response.shouldKeepAlive = false;
       closeAfterUpload(response.req);
@@ -134,7 +134,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#isOver = true;
     this.#settle({ type: "failed", reason: error.message });
     if (this.#isResponding) {
-      // Half a response was passed on: only a broken connection can tell the client.
+      // Part of the response was forwarded, so only closing the connection signals the error.
       this.#owner.response.destroy(error);
       this.#owner.responseEnded(this);
       return;

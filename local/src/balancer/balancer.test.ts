@@ -126,7 +126,7 @@ test("a write that broke in the middle is not repeated: its outcome is unknown",
   }
 });
 
-test("a read that broke in the middle is answered by another node", async () => {
+test("a read that broke in the middle is served by another node", async () => {
   const { a, b, balancer } = await startPair();
   a.behaviour = (request) => request.socket.destroy();
   for (let i = 0; i < 10; i += 1) {
@@ -136,7 +136,7 @@ test("a read that broke in the middle is answered by another node", async () => 
   assert.equal(b.received.length, 10);
 });
 
-test("a read that breaks everywhere is told as such", async () => {
+test("a read that breaks everywhere is reported as such", async () => {
   const { a, b, balancer } = await startPair();
   for (const node of [a, b]) node.behaviour = (request) => request.socket.destroy();
   const response = await fetch(`${balancer.address}/v1/kv/k`);

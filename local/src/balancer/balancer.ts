@@ -36,7 +36,7 @@ export interface BalancerOptions {
   readonly nodes: readonly string[];
   /** null or left out: clients use plain HTTP. */
   readonly certificate?: CertificatePair | null;
-  /** Left out: nobody gets a token here. */
+  /** Without it, the balancer issues no tokens. */
   readonly signIn?: ConsoleSignIn;
   readonly limits?: Partial<BalancerLimits>;
 }
@@ -201,7 +201,7 @@ export class Balancer {
     }
     if (this.#requests >= this.#limits.requestsMax) {
       this.#counters.rejectedOverloaded += 1;
-      const detail = `${this.#requests} requests are under way (requestsMax)`;
+      const detail = `${this.#requests} requests are in flight (requestsMax)`;
       sendProblem(response, { code: "OVERLOADED", detail });
       return;
     }
@@ -235,7 +235,7 @@ export class Balancer {
   #respondToOwn(request: IncomingMessage, response: ServerResponse): boolean {
     const { signIn } = this.#options;
     if (signIn !== undefined && request.method === "POST" && request.url === SIGN_IN_PATH) {
-      // Whoever breaks off while sending a code is gone: there is nobody to respond.
+      // The client disconnected while it sent the code, so no response is needed.
       signIn.respond(request, response).catch(() => response.destroy());
       return true;
     }
@@ -277,13 +277,10 @@ export class Balancer {
     void check.finally(() => this.#suspects.delete(check));
   }
 
-  /**
-   * A node is silent: whoever still waits for the head of its response is told, or served
-   * elsewhere.
-   */
+  /** Fails or retries the requests that still await a response from an unresponsive node. */
   #endWaiting(url: string): void {
     for (const attempt of this.#underWay.get(url) ?? []) {
-      if (!attempt.isResponding) attempt.cancel(new Error(`${url} does not respond to its checks`));
+      if (!attempt.isResponding) attempt.cancel(new Error(`${url} failed its health checks`));
     }
   }
 }

@@ -114,7 +114,7 @@ test("writes that a client pipelines reach the nodes one after the other", async
   finish[0]?.();
   await until("the second was passed on", () => finish.length === 2);
   finish[1]?.();
-  await until("both are answered", () => /k 1.*k 2/s.test(received));
+  await until("both have a response", () => /k 1.*k 2/s.test(received));
   socket.destroy();
 });
 

@@ -1,6 +1,6 @@
 /**
- * Passes connections of etcd's clients on to a node that is ready. It doesn't look into them, so
- * all calls of a connection go to one node. When that ends, the client connects again.
+ * A TCP proxy from etcd clients to a ready node. All calls of a connection go to one node. If that
+ * node stops, the client reconnects.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream";

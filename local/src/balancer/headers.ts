@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { headers as names } from "@kvcluster/protocol";
 
-/** Headers that concern one connection only. `expect` was answered by the balancer's own server. */
+/** Hop-by-hop headers. The balancer's own server has already handled `expect`. */
 const hopByHop: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",

@@ -1,7 +1,7 @@
 /**
- * Active checks: asks every node's /readyz at an interval and tells the picker what it found. A
- * refused connection counts at once; silence only several times in a row, and not while the node
- * still answers requests. Owns its timers and connections; `stop` ends them.
+ * Active health checks: polls each node's /readyz and reports the result to the picker. A refused
+ * connection counts at once. Timeouts count only after several in a row, and not while the node
+ * still responds to requests. `stop` ends all timers and connections.
  */
 
 import {
@@ -37,7 +37,7 @@ const notYet: ProbeOutcome = { type: "unreachable", reason: "not checked yet" };
 
 export class HealthChecker {
   readonly #parts: HealthCheckerParts;
-  /** Of its own: with the requests' connections, a busy node would look silent. */
+  /** A separate pool, or the checks of a busy node would queue behind requests. */
   readonly #agent: Agent = createAgent(checkConnections, {});
   readonly #nodes = new Map<string, Checked>();
   #timer: NodeJS.Timeout | null = null;

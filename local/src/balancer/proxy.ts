@@ -1,6 +1,6 @@
 /**
- * One request on its way through the balancer: which node, what is sent, whether it may be sent
- * again, and what the client is told in the end. Never repeats what may have had an effect.
+ * Proxies one request: picks a node, decides whether to retry, and reports the outcome to the
+ * client. Never retries a request that may have had an effect.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import {
@@ -132,7 +132,7 @@ export class ProxiedRequest implements AttemptOwner {
     const { picker, dispatcher, counters } = this.#parts;
     if (picker.bestHealth() === "unreachable") {
       counters.rejectedNoNode += 1;
-      this.#respond("NO_NODE", "no node of the cluster responds");
+      this.#respond("NO_NODE", "no node is reachable");
       return;
     }
     const picked = picker.pick({ preferLeader: this.#prefersLeader(), avoid: this.#tried });
@@ -143,7 +143,7 @@ export class ProxiedRequest implements AttemptOwner {
     try {
       dispatcher.dispatch(this.#dispatchOptions(picked.url), attempt);
     } catch (error) {
-      // What undici refuses to send (a path that is none) was not sent.
+      // A request that undici rejects, such as one with an invalid path, wasn't sent.
       attempt.cancel(error instanceof Error ? error : new Error(String(error)));
     }
   }

@@ -1,4 +1,4 @@
-/** What the balancer answers itself: problem documents, its own health, its status page. */
+/** The balancer's own responses: problem documents, its health and its status page. */
 import { randomUUID } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import {

@@ -55,21 +55,21 @@ test("the header goes along; a rejection is final and shows no signature", async
   await withServer(response, async (address) => {
     await assert.rejects(read(address, { authorization: "Bearer abc" }), (error) => {
       assert.ok(error instanceof DownloadError);
-      assert.match(error.message, /a\.kvsnap answered with status 403$/);
+      assert.match(error.message, /a\.kvsnap returned status 403$/);
       return true;
     });
   });
   assert.deepEqual(seen, ["Bearer abc"]);
 });
 
-test("a file without room for it is rejected, whether its length is known or not", async () => {
+test("a file that doesn't fit is rejected, whether its length is known or not", async () => {
   for (const headers of [{ "content-length": FILE.length }, {}]) {
     const response: RequestListener = (_, response) => {
       response.writeHead(200, headers).end(FILE);
     };
     await withServer(response, async (address) => {
       const rejected = read(address, { bytesMax: FILE.length - 1 });
-      await assert.rejects(rejected, /is larger than the 299999 bytes that the volume has room/);
+      await assert.rejects(rejected, /is larger than the 299999 bytes available on the volume/);
     });
   }
 });
@@ -81,7 +81,7 @@ test("a server that keeps failing is asked a limited number of times", async () 
     response.writeHead(503).end();
   };
   await withServer(response, async (address) => {
-    await assert.rejects(read(address), /can't be downloaded: .* answered with status 503/);
+    await assert.rejects(read(address), /can't be downloaded: .* returned status 503/);
   });
   assert.equal(requests, 6);
 });

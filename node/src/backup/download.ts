@@ -69,7 +69,7 @@ async function* readFrom(
   const { status, body } = response;
   if (body === null || (status !== 200 && status !== 206)) {
     await body?.cancel();
-    const message = `${withoutQuery(address)} answered with status ${status}`;
+    const message = `${withoutQuery(address)} returned status ${status}`;
     const isPassing = status === 408 || status === 429 || status >= 500;
     throw isPassing ? new Error(message) : new DownloadError(message);
   }
@@ -88,7 +88,7 @@ async function* readFrom(
 
 function tooLarge(address: string, bytesMax: number): DownloadError {
   return new DownloadError(
-    `${withoutQuery(address)} is larger than the ${bytesMax} bytes that the volume has room for`,
+    `${withoutQuery(address)} is larger than the ${bytesMax} bytes available on the volume`,
   );
 }
 

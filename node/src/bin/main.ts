@@ -1,6 +1,6 @@
 /**
- * The entry of a node's process: reads the configuration, starts the node, and ends it at a signal
- * or at the first error after which nothing may be trusted.
+ * The node's entry point. Loads the configuration and starts the node. Shuts it down at a signal,
+ * and exits at the first fatal error.
  */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
@@ -21,10 +21,10 @@ import { createRealRuntime } from "../server/real-runtime.ts";
 import { version } from "../server/version.ts";
 import { StorageError } from "../storage/index.ts";
 
-/** Exit codes, as docs/operations tell them. */
+/** Exit codes, as documented in docs/operations/local-cluster.md. */
 const exitCodes = {
   stopped: 0,
-  /** A failed read, write or sync, or a bug: restart and look at the log. */
+  /** A failed read, write or sync, or a bug: restart and check the log. */
   crashed: 1,
   /** The configuration or a secret is rejected. */
   configuration: 2,
@@ -55,7 +55,7 @@ function readConfig(): Config {
   }
 }
 
-/** The log is written synchronously: the last line before an end is the one that matters. */
+/** Logs synchronously, so that the last line before a crash isn't lost. */
 function createLog({ logLevel, name }: Config): Logger {
   return pino({ level: logLevel, base: { node: name } }, destination({ dest: 1, sync: true }));
 }
@@ -71,7 +71,7 @@ function exitCodeOf(error: unknown): number {
 
 async function start(config: Config, log: Logger): Promise<NodeProcess> {
   const runtime = createRealRuntime((error) => {
-    log.fatal({ err: error }, `the node ends: ${error.message}`);
+    log.fatal({ err: error }, `fatal error: ${error.message}`);
     process.exit(exitCodes.crashed);
   });
   process.on("uncaughtException", (error) => runtime.fatal(error));
@@ -82,12 +82,12 @@ async function start(config: Config, log: Logger): Promise<NodeProcess> {
     return await startNodeProcess({ config, log, runtime });
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
-    log.fatal({ err: error }, `the node does not start: ${message}`);
+    log.fatal({ err: error }, `failed to start: ${message}`);
     process.exit(exitCodeOf(error));
   }
 }
 
-/** The first signal ends the node in order, the second one at once. */
+/** The first signal starts a graceful shutdown. A second one exits immediately. */
 function stopAtSignal(running: NodeProcess, log: Logger): void {
   let isStopping = false;
   const stop = (signal: string): void => {
@@ -100,7 +100,7 @@ function stopAtSignal(running: NodeProcess, log: Logger): void {
         process.exit(exitCodes.stopped);
       },
       (error: unknown) => {
-        log.fatal({ err: error }, "the node did not stop in order");
+        log.fatal({ err: error }, "graceful shutdown failed");
         process.exit(exitCodes.crashed);
       },
     );
@@ -111,23 +111,24 @@ function stopAtSignal(running: NodeProcess, log: Logger): void {
 }
 
 /**
- * As process 1 of a container, a process without a handler does not get the signal at all: a pod
- * that is ended while it starts would wait for its SIGKILL. Whatever was begun is as after a crash.
+ * PID 1 of a container ignores signals that it has no handler for, so a pod that is deleted during
+ * startup would wait for SIGKILL. The next start recovers as it does after a crash.
  */
 function endWhileStarting(): void {
   process.exit(exitCodes.stopped);
 }
 
 /** With less, a node needs its memory more than it needs the speed. */
-const ROOMY_BYTES_MIN = 2 ** 30;
+const HEAP_GROWTH_MEMORY_BYTES_MIN = 2 ** 30;
 
 /**
- * V8 lets a heap grow by how fast it fills. Ours hardly does, and gets so little room that Buffers
- * start several full collections a second (nodejs/node#61967). The heap's limit holds as before.
- * Call it after the start: a thread that starts with other flags compiles Node's own code again.
+ * V8 lets a heap grow by how fast it fills. Ours hardly does, and gets so little headroom that
+ * Buffers start several full collections a second (nodejs/node#61967). The heap's limit holds as
+ * before. Call it after the start: a thread that starts with other flags compiles Node's own code
+ * again.
  */
 function letHeapGrow({ memoryBytes }: Config): void {
-  if ((memoryBytes || availableMemoryBytes()) < ROOMY_BYTES_MIN) return;
+  if ((memoryBytes || availableMemoryBytes()) < HEAP_GROWTH_MEMORY_BYTES_MIN) return;
   setFlagsFromString("--heap-growing-percent=300");
 }
 

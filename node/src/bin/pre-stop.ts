@@ -1,8 +1,8 @@
 /**
- * What a pod runs before its node gets SIGTERM: asks the node to hand leadership over and to fail
- * its readiness, and gives load balancers a moment to see that. It reads the configuration that the
- * node reads. Whatever happens, it ends soon and with 0: a hook must never hold up the end of a
- * pod, and a node that gets SIGTERM without it hands over by itself.
+ * The pod's preStop hook. Asks the node to transfer leadership and to fail its readiness check,
+ * then gives load balancers time to notice. It reads the node's configuration. It always exits soon
+ * and with code 0: a hook must never delay a pod's termination, and a node also transfers
+ * leadership at SIGTERM.
  */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { mintOwnToken } from "../auth/index.ts";
 import { type Config, loadConfig } from "../config/index.ts";
 import { listenAddress } from "../server/listen-address.ts";
 
-/** For everything together, milliseconds. */
+/** Time limit for the whole hook. */
 const TOTAL_MS_MAX = 12_000;
 /** For the response of the node. A hand-over takes a few round trips between the nodes. */
 const DRAIN_MS_MAX = 5000;
@@ -23,15 +23,15 @@ const DRAIN_MS_MAX = 5000;
  */
 const NOTICE_MS = 5000;
 
-function say(words: string): void {
+function print(words: string): void {
   process.stderr.write(`pre-stop: ${words}\n`);
 }
 
-/** Where the node of this machine listens, seen from this machine. */
+/** The URL at which this machine reaches its node. */
 function ownUrl({ listen, tls }: Config): string {
   const scheme = tls.certificateFile === "" ? "http" : "https";
   const { host, port } = listenAddress(listen.http);
-  // Whoever listens on every address listens on this one, which a pod without IPv4 has as well.
+  // A wildcard listener accepts this address, which even a pod without IPv4 has.
   if (/^[0:.]+$/.test(host)) return `${scheme}://127.0.0.1:${port}`;
   return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
@@ -54,7 +54,7 @@ async function drain(config: Config): Promise<void> {
   if (response === undefined) throw new Error("a response has a message");
   const said = (await text(response)).slice(0, 500);
   const afterMs = Math.round(performance.now() - startedMs);
-  say(`POST ${url}: ${response.statusCode} after ${afterMs} ms: ${said}`);
+  print(`POST ${url}: ${response.statusCode} after ${afterMs} ms: ${said}`);
 }
 
 /** A time limit is only in the cause. */
@@ -78,14 +78,14 @@ async function main(): Promise<void> {
     await drain(config);
     await pause(NOTICE_MS);
   } catch (error) {
-    say(`the node was not asked to hand over: ${describe(error)}`);
+    print(`couldn't drain the node: ${describe(error)}`);
     // Load balancers begin to leave a pod alone when its end begins, also if its node doesn't know.
     await pause(NOTICE_MS - performance.now());
   }
 }
 
 setTimeout(() => {
-  say(`gave up after ${TOTAL_MS_MAX} ms`);
+  print(`gave up after ${TOTAL_MS_MAX} ms`);
   process.exit(0);
 }, TOTAL_MS_MAX).unref();
 await main();

@@ -1,5 +1,5 @@
 /**
- * The program behind `kv snapshot inspect`, `verify`, `salvage` and `restore`, and `kv encryption wrap-keys`.
+ * Runs `kv snapshot inspect`, `verify`, `salvage` and `restore`, and `kv encryption wrap-keys`.
  * It works on files and needs no running node. A backup named `-` is read from standard input.
  *
  *   inspect FILE
@@ -67,7 +67,7 @@ function openRing(socket: string, load: (wrapped: WrappedKeys) => KeyRing): Prom
   return wrapped.whenOpened(() => load(wrapped));
 }
 
-/** In a pod, the key service starts at the same time as this program. */
+/** In a pod, the key service starts at the same time as this tool. */
 async function awaitKeyService(open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> {
   const deadlineMs = performance.now() + waitMs;
   for (let attempt = 0; ; attempt += 1) {
@@ -122,7 +122,7 @@ function readText(path: string): string {
   return readFileSync(path, "utf8");
 }
 
-/** @throws Error when the file system of the data directory has no room for the backup */
+/** @throws Error when the file system of the data directory is too small for the backup */
 async function openBackup(
   source: string,
   { dataDir, storage }: Config,
@@ -137,7 +137,7 @@ async function openBackup(
   if (source === STANDARD_INPUT) return process.stdin;
   const { size } = await stat(source);
   if (size <= bytesMax) return createReadStream(source);
-  throw new Error(`the backup has ${size} bytes, and ${dataDir} has room for ${bytesMax}`);
+  throw new Error(`the backup has ${size} bytes, but only ${bytesMax} are available in ${dataDir}`);
 }
 
 interface RestoreFlags {

@@ -12,8 +12,8 @@ export class DecodeError extends Error {
 }
 
 /**
- * The bytes are of a format or feature version that this program doesn't know yet. They aren't
- * damaged: a newer program reads them.
+ * The bytes are of a format or feature version that this binary doesn't know yet. They aren't
+ * damaged: a newer release reads them.
  */
 export class NewerVersionError extends DecodeError {
   override readonly name = "NewerVersionError";

@@ -132,7 +132,7 @@ export class ByteWriter {
     return at;
   }
 
-  /** Moves to memory of its own with room for `count` more bytes. */
+  /** Moves to a dedicated buffer with space for `count` more bytes. */
   #grow(count: number): void {
     const { length } = this;
     const grown = new Uint8Array(Math.max(length + count, length * 2));

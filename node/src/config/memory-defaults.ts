@@ -24,7 +24,7 @@ const parts: Readonly<Record<string, MemoryPart>> = {
   "storage.recordCacheBytes": { divisor: 32, min: mebibyte },
 };
 
-/** With less memory, not even the smallest queues and caches fit beside the program itself. */
+/** With less memory, not even the smallest queues and caches fit beside the code. */
 export const memoryBytesMin: number = 256 * mebibyte;
 
 /** Settings whose defaults depend on the memory. */

@@ -1,4 +1,4 @@
-/** Everything that can be wrong with keys and sealed values, under stable codes. */
+/** Errors of keys and encrypted values, with stable codes. */
 
 export type CryptoErrorCode =
   /** The key ring file cannot be read. */
@@ -11,7 +11,7 @@ export type CryptoErrorCode =
   | "KEY_WRAPPED"
   /** The key service doesn't respond, or rejects. */
   | "KEY_SERVICE_UNAVAILABLE"
-  /** Another ring, or another key under a known id, stands where the data's own was. */
+  /** The ring, or the key under a known id, isn't the one that encrypted the data. */
   | "KEY_RING_CHANGED"
   /** Data is sealed with a key that the ring does not have; the message names its id. */
   | "KEY_MISSING"

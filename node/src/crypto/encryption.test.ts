@@ -31,14 +31,14 @@ function key(seed: number): string {
   );
 }
 
-interface Place {
+interface Fixture {
   readonly directory: string;
   readonly ring: string;
   readonly use: string;
   readonly logs: string[];
 }
 
-function place(t: TestContext): Place {
+function makeFixture(t: TestContext): Fixture {
   const directory = mkdtempSync(join(tmpdir(), "kv-encryption-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   return {
@@ -60,7 +60,7 @@ function write(path: string, active: string, keys: Record<string, number>): void
 
 /** @param sealingKey the key that the cluster encrypts with; default: the ring's active key */
 function start(
-  { ring, use, logs }: Place,
+  { ring, use, logs }: Fixture,
   sealingKey?: SealingKey,
 ): Encryption & { timers: () => number } {
   let timers = 0;
@@ -96,7 +96,7 @@ function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): vo
 }
 
 test("a key is noted, durable, before it can seal anything", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1, k2: 2 });
   start(at);
   const note = readFileSync(at.use, "latin1");
@@ -111,7 +111,7 @@ test("a key is noted, durable, before it can seal anything", (t) => {
 });
 
 test("a start with a key missing is rejected, naming it, and works again with it", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const sealed = start(at).seal(bytes("a"), bytes("v"));
   write(at.ring, "k3", { k3: 3 });
@@ -123,17 +123,17 @@ test("a start with a key missing is rejected, naming it, and works again with it
 });
 
 test("another ring, or another key under a known id, is rejected at start", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
   write(at.ring, "ring-2/k1", { k1: 1 });
-  rejects(() => start(at), "KEY_RING_CHANGED", /sealed with ring ring-1, this is ring ring-2/);
+  rejects(() => start(at), "KEY_RING_CHANGED", /encrypted with ring ring-1, this is ring ring-2/);
   write(at.ring, "k1", { k1: 9 });
   rejects(() => start(at), "KEY_RING_CHANGED", /key k1 of ring ring-1 is not the key/);
 });
 
 test("a changed file is followed without a restart", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const encryption = start(at);
   const old = encryption.seal(bytes("a"), bytes("v"));
@@ -154,7 +154,7 @@ test("a changed file is followed without a restart", (t) => {
 });
 
 test("a Kubernetes Secret that is swapped by its symbolic link is followed", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   // As the kubelet lays it out: ring -> ..data/ring, ..data -> ..<timestamp>, renamed over.
   const publish = (stamp: string, active: string, keys: Record<string, number>): void => {
     mkdirSync(join(at.directory, stamp));
@@ -171,8 +171,8 @@ test("a Kubernetes Secret that is swapped by its symbolic link is followed", (t)
   assert.equal(encryption.stats().activeKey, "k2");
 });
 
-test("a file that turns bad is told once and counted, and the ring in force stays", (t) => {
-  const at = place(t);
+test("a file that becomes invalid is logged once and counted, and the ring stays", (t) => {
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1, k2: 2 });
   const encryption = start(at);
   const bad: readonly [() => void, CryptoErrorCode][] = [
@@ -190,7 +190,7 @@ test("a file that turns bad is told once and counted, and the ring in force stay
     const stats = encryption.stats();
     assert.equal(stats.reloadProblem?.code, code);
     assert.equal(stats.reloadFailures, 2 * (index + 1));
-    assert.equal(at.logs.length, index + 1, "told once");
+    assert.equal(at.logs.length, index + 1, "logged once");
     const sealed = encryption.seal(bytes("a"), bytes("v"));
     assert.deepEqual(encryption.open(bytes("a"), sealed), bytes("v"));
   }
@@ -201,7 +201,7 @@ test("a file that turns bad is told once and counted, and the ring in force stay
 });
 
 test("keys that no value needs may leave the ring, in this life and the next", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k2", { k1: 1, k2: 2 });
   const encryption = start(at);
   assert.deepEqual(encryption.olderKeys, ["k1"]);
@@ -219,7 +219,7 @@ test("keys that no value needs may leave the ring, in this life and the next", (
 });
 
 test("a retired key is needed again once the cluster seals with it, active or not", (t) => {
-  const [at, other] = [place(t), place(t)];
+  const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1, k2: 2 });
   write(other.ring, "k2", { k2: 2 });
   const encryption = start(at);
@@ -232,7 +232,7 @@ test("a retired key is needed again once the cluster seals with it, active or no
 });
 
 test("a torn last line of the note is cut off, other damage is rejected by line", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
   const whole = readFileSync(at.use, "latin1");
@@ -252,7 +252,7 @@ test("a torn last line of the note is cut off, other damage is rejected by line"
 });
 
 test("a note that was being made when the process died is made again", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   writeFileSync(`${at.use}.new`, "kvclus");
   start(at);
@@ -261,7 +261,7 @@ test("a note that was being made when the process died is made again", (t) => {
 });
 
 test("a value gets the key that seals, once, and one that doesn't open is reported once", (t) => {
-  const at = place(t);
+  const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const encryption = start(at);
   const old = encryption.seal(bytes("a"), bytes("v"));
@@ -279,7 +279,7 @@ test("a value gets the key that seals, once, and one that doesn't open is report
 });
 
 test("a node seals nothing before it has the very key that the cluster seals with", (t) => {
-  const [at, other] = [place(t), place(t)];
+  const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1 });
   write(other.ring, "k2", { k1: 1, k2: 2 });
   const encryption = start(at);
@@ -293,7 +293,7 @@ test("a node seals nothing before it has the very key that the cluster seals wit
 });
 
 test("a node that gets the cluster's key later seals with it, whichever is active", (t) => {
-  const [at, other] = [place(t), place(t)];
+  const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1 });
   write(other.ring, "k2", { k1: 1, k2: 2 });
   const encryption = start(at);
@@ -305,13 +305,13 @@ test("a node that gets the cluster's key later seals with it, whichever is activ
 });
 
 test("a node that joined with the wrong ring seals nothing, and accepts the right one", (t) => {
-  const cluster = place(t);
+  const cluster = makeFixture(t);
   write(cluster.ring, "k1", { k1: 1 });
   const leader = start(cluster);
   const sealed = leader.seal(bytes("a"), bytes("v"));
   for (const wrong of ["ring-2/k1", "k1", "k9"]) {
     for (const isRestarted of [true, false]) {
-      const at = place(t);
+      const at = makeFixture(t);
       write(at.ring, wrong, { k1: 7, k9: 9 });
       let joiner = start(at, leader.active());
       rejects(() => joiner.seal(bytes("a"), bytes("v")), "SEALING_KEY_MISSING", /lacks key k1/);

@@ -1,8 +1,7 @@
 /**
- * Encryption at rest as the composition root uses it: loads the ring, rejects one that lacks a key
- * that data may need, notes its keys before they seal anything, and follows changes of the file
- * without a restart. A file that turns bad while running is told and counted; the ring in force
- * stays.
+ * Encryption at rest. Loads the key ring, rejects one that lacks a key that the data may need,
+ * records its keys before they encrypt anything, and reloads the file without a restart. If a
+ * changed file is invalid, the error is logged and counted, and the previous ring stays in use.
  *
  * The ring only proposes its active key. The cluster decides which key seals (replica/), once every
  * member has it: a value must never be sealed with a key that another node lacks.
@@ -17,6 +16,37 @@ import { RequestFingerprints } from "./request-fingerprint.ts";
 import { type CipherStats, keyIdOf, ValueCipher } from "./value-cipher.ts";
 import type { WrappedKeys } from "./wrapped-keys.ts";
 
+/** Between two attempts. */
+const REST_MS = 1000;
+
+export interface OpeningOptions extends EncryptionOptions {
+  readonly runtime: Pick<Runtime, "every" | "after">;
+  /** Called after each attempt that failed because of the key service. */
+  readonly onWaiting: (reason: string) => Promise<void>;
+}
+
+/**
+ * Opens the key ring of a starting node. Waits while the key service is unavailable: the node must
+ * neither exit because of that, nor start without its keys.
+ *
+ * @throws CryptoError as Encryption's constructor, except for transient errors
+ */
+export async function openEncryption(options: OpeningOptions): Promise<Encryption> {
+  const { runtime, wrappedKeys, onWaiting } = options;
+  for (;;) {
+    try {
+      return await wrappedKeys.whenOpened(() => new Encryption(options));
+    } catch (error) {
+      const isPassing = error instanceof CryptoError && error.code === "KEY_SERVICE_UNAVAILABLE";
+      if (!isPassing) throw error;
+      await onWaiting(error.message);
+      await new Promise<void>((resolve) => {
+        runtime.after(REST_MS, resolve);
+      });
+    }
+  }
+}
+
 /** Structured log; pino's logger is one. */
 export interface EncryptionLog {
   info(fields: object, message: string): void;
@@ -29,7 +59,7 @@ export interface EncryptionOptions {
   readonly wrappedKeys: WrappedKeys;
   /** The note of keys in use, in the data directory. */
   readonly keyUsePath: string;
-  /** How often the ring's file is looked at. */
+  /** How often the key ring file is checked for changes. */
   readonly pollMs: number;
   readonly runtime: Pick<Runtime, "every">;
   readonly log: EncryptionLog;
@@ -45,7 +75,7 @@ export interface EncryptionStats extends Omit<CipherStats, "sealingKey"> {
   readonly olderKeys: readonly string[];
   readonly reloads: number;
   readonly reloadFailures: number;
-  /** Why the file as it is now is not in force; null when it is. */
+  /** Why the current file isn't in use, or null if it is. */
   readonly reloadProblem: { readonly code: CryptoErrorCode; readonly message: string } | null;
 }
 
@@ -127,13 +157,13 @@ export class Encryption implements SealingKeys {
     return this.#fingerprints.matches(this.#ring, fingerprint, { asks, body });
   }
 
-  /** Looks at the file now; takes it over if it changed and is good. */
+  /** Checks the file now, and reloads it if it has changed and is valid. */
   poll(): void {
     try {
       if (privateFileVersion(this.#options.keyRingPath) !== this.#version) this.#reload();
     } catch (error) {
       if (!(error instanceof CryptoError)) throw error;
-      // The next look finds the response of the key service.
+      // The next check picks up the key service's response.
       if (error.code !== "KEY_WRAPPED") this.#reject(error);
     }
   }
@@ -164,7 +194,7 @@ export class Encryption implements SealingKeys {
     for (const id of keys) this.#keyUse.retire(id);
     this.#noteOlderKeys();
     const { log } = this.#options;
-    log.info({ ringId: this.#ring.id, keys }, "no data of this node needs these keys any more");
+    log.info({ ringId: this.#ring.id, keys }, "no data on this node needs these keys any more");
   }
 
   stats(): EncryptionStats {
@@ -227,7 +257,7 @@ export class Encryption implements SealingKeys {
     this.#olderKeys = [...this.#keyUse.ids].filter((id) => !present.includes(id)).sort();
   }
 
-  /** Told once per problem: the leader tries again and again. */
+  /** Logs each problem once, because the leader keeps retrying. */
   #reportStuck({ code, message }: CryptoError): void {
     if (this.#stuck === message) return;
     this.#stuck = message;
@@ -235,14 +265,14 @@ export class Encryption implements SealingKeys {
     this.#options.log.error({ code, reason: message }, what);
   }
 
-  /** Told once per problem; tried again at each poll: permissions may be repaired in place. */
+  /** Logs each problem once. Every poll retries, since a chmod can fix the same file. */
   #reject(error: CryptoError): void {
     this.#reloadFailures += 1;
     const isNews = this.#reloadProblem?.message !== error.message;
     this.#reloadProblem = error;
     if (!isNews) return;
     const { log } = this.#options;
-    log.error({ code: error.code, reason: error.message }, "the changed key ring is not taken");
+    log.error({ code: error.code, reason: error.message }, "couldn't reload the key ring");
   }
 }
 

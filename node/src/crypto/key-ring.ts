@@ -9,6 +9,7 @@ import {
   randomBytes,
   timingSafeEqual,
 } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
 import { parseDocument } from "yaml";
 import { CryptoError } from "./crypto-error.ts";
 import { createPrivateFile, type FileVersion, readPrivateFile } from "./private-file.ts";
@@ -62,7 +63,7 @@ export function parseKeyRing(
     new CryptoError("KEY_RING_INVALID", `key ring ${path}: ${what}`);
   const fields = readFields(text, invalid);
   const version = fields.get("version");
-  if (version !== "1") throw invalid(`"version" must be 1${told(version)}`);
+  if (version !== "1") throw invalid(`"version" must be 1${describeFound(version)}`);
   const id = fields.get("id");
   if (typeof id !== "string" || !ID.test(id)) throw invalid(`"id" must be ${ID_RULE}`);
   const decode = (keyId: string, encoded: unknown): Buffer =>
@@ -100,7 +101,7 @@ export function createKeyRingFile(path: string): void {
   createPrivateFile(path, generateKeyRing());
 }
 
-/** Tells two keys apart without telling anything about them; safe to store. */
+/** Identifies a key without revealing anything about it. Safe to store. */
 export function fingerprint(ring: KeyRing, keyId: string): string {
   const key = ring.keys.get(keyId);
   if (key === undefined) throw new RangeError(`the ring has no key ${keyId}`);
@@ -110,7 +111,7 @@ export function fingerprint(ring: KeyRing, keyId: string): string {
 
 type Invalid = (what: string) => CryptoError;
 
-function told(value: unknown): string {
+function describeFound(value: unknown): string {
   return value === undefined ? ", it is missing" : `, it is ${JSON.stringify(value).slice(0, 40)}`;
 }
 
@@ -189,9 +190,55 @@ function rejectTwins(keys: ReadonlyMap<string, KeyObject>, invalid: Invalid): vo
   const seen: { readonly id: string; readonly bytes: Buffer }[] = [];
   for (const [id, key] of keys) {
     const bytes = key.export();
-    const twin = seen.find((other) => timingSafeEqual(other.bytes, bytes));
-    if (twin !== undefined) throw invalid(`keys ${twin.id} and ${id} are the same`);
+    const duplicate = seen.find((other) => timingSafeEqual(other.bytes, bytes));
+    if (duplicate !== undefined) throw invalid(`keys ${duplicate.id} and ${id} are the same`);
     seen.push({ id, bytes });
   }
   for (const { bytes } of seen) bytes.fill(0);
+}
+
+/** The key under which the operator's Secret holds the key ring. */
+const SECRET_KEY = "key-ring.json";
+const FILE_BYTES_MAX = 4 * 1024 * 1024;
+
+/**
+ * Reads a key ring that was saved with a backup: the key ring file itself, or the output of
+ * `kubectl get secret -o yaml`. Errors never quote the file.
+ *
+ * Unlike a node, this accepts any file mode: the keys only check a backup and encrypt nothing.
+ * @throws CryptoError KEY_RING_UNREADABLE, and as `parseKeyRing`
+ */
+export function loadSavedKeyRing(path: string, wrapped: WrappedKeys): KeyRing {
+  const text = readText(path);
+  return parseKeyRing(fromSecret(text, path) ?? text, path, wrapped);
+}
+
+function readText(path: string): string {
+  try {
+    const stats = statSync(path);
+    if (stats.isFile() && stats.size <= FILE_BYTES_MAX) return readFileSync(path, "utf8");
+    throw new RangeError(`it must be a regular file of at most ${FILE_BYTES_MAX} bytes`);
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new CryptoError("KEY_RING_UNREADABLE", `key ring ${path}: ${reason}`, { cause });
+  }
+}
+
+/** The key ring in a Secret or in a List of Secrets. Returns null for any other text. */
+function fromSecret(text: string, path: string): string | null {
+  const document = parseDocument(text, { schema: "failsafe", prettyErrors: false });
+  const kind = document.errors.length === 0 ? document.get("kind") : undefined;
+  if (kind !== "Secret" && kind !== "List") return null;
+  const content = document.toJS();
+  const secrets: readonly unknown[] = kind === "List" ? [content.items].flat() : [content];
+  const rings = secrets.flatMap((secret): string[] => {
+    const { data, stringData } = Object(secret);
+    const [encoded, plain] = [data?.[SECRET_KEY], stringData?.[SECRET_KEY]];
+    if (typeof plain === "string") return [plain];
+    return typeof encoded === "string" ? [Buffer.from(encoded, "base64").toString("utf8")] : [];
+  });
+  const [ring] = rings;
+  if (ring !== undefined && rings.length === 1) return ring;
+  const found = `it has ${rings.length} Secrets with the key ${SECRET_KEY}, and must have one`;
+  throw new CryptoError("KEY_RING_INVALID", `key ring ${path}: ${found}`);
 }

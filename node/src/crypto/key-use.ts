@@ -8,7 +8,7 @@
  * replaces it: a node that has joined with the wrong ring must be able to get the right one.
  *
  * Lines of text, appended and synced: a header with the ring's id, then `+ id fingerprint`, `- id`
- * and `confirmed`, each with the CRC-32 of what stands before it. A last line without its end is a
+ * and `confirmed`, each with the CRC-32 of the text before it. A last line without its end is a
  * torn write, of which nothing was promised; any other damage is rejected.
  */
 import {
@@ -63,7 +63,7 @@ export class KeyUse {
   #mismatch(ring: KeyRing): CryptoError | null {
     if (this.#ringId === null) return null;
     if (ring.id !== this.#ringId) {
-      const which = `the data here is sealed with ring ${this.#ringId}, this is ring ${ring.id}`;
+      const which = `the data is encrypted with ring ${this.#ringId}, this is ring ${ring.id}`;
       return new CryptoError("KEY_RING_CHANGED", which);
     }
     const missing = missingKeys(ring, this.#noted.keys());
@@ -71,12 +71,12 @@ export class KeyUse {
       return new CryptoError(
         "KEY_MISSING",
         `ring ${ring.id} lacks ${missing.length === 1 ? "key" : "keys"} ${missing.join(", ")}, ` +
-          "which data here may be sealed with; put it back (it need not be active)",
+          "which the data may be encrypted with; put it back (it need not be active)",
       );
     }
     for (const [id, known] of this.#noted) {
       if (fingerprint(ring, id) !== known) {
-        const which = `key ${id} of ring ${ring.id} is not the key that data here is sealed with`;
+        const which = `key ${id} of ring ${ring.id} is not the key that the data is encrypted with`;
         return new CryptoError("KEY_RING_CHANGED", which);
       }
     }
@@ -117,7 +117,7 @@ export class KeyUse {
     this.#retired.add(id);
   }
 
-  /** Written whole beside its place and renamed, so that a crash leaves none or this. */
+  /** Writes a temporary file and renames it, so that a crash never leaves a partial file. */
   #create(ringId: string): void {
     const beside = `${this.#path}.new`;
     const file = openSync(beside, "w", 0o600);
@@ -157,7 +157,7 @@ export class KeyUse {
       }
     }
     if (lines.length === 0) {
-      const what = `keys-in-use note ${this.#path}: it is empty, though it is never written so`;
+      const what = `keys-in-use note ${this.#path}: the file is unexpectedly empty`;
       throw new CryptoError("KEY_USE_DAMAGED", what);
     }
   }

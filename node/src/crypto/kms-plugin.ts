@@ -1,6 +1,6 @@
 /**
- * A client of a Kubernetes KMS v2 plugin: a program beside the node that encrypts and decrypts a
- * few bytes with a key that never leaves its key management service. It answers gRPC on a Unix
+ * A client of a Kubernetes KMS v2 plugin: a process beside the node that encrypts and decrypts a
+ * few bytes with a key that never leaves its key management service. It serves gRPC on a Unix
  * socket, with three calls (`k8s.io/kms/apis/v2/api.proto`). There are plugins for AWS, Azure,
  * Google Cloud, Vault, OpenBao and PKCS #11.
  *
@@ -56,7 +56,7 @@ export class KmsPlugin implements KeyService {
       if (field === 1 && type === BYTES) return response.bytes();
       response.skip(type, field);
     }
-    throw this.#failure("its response has no plaintext");
+    throw this.#failure("the response has no plaintext");
   }
 
   async #call(method: "Encrypt" | "Decrypt", message: Uint8Array): Promise<Uint8Array> {
@@ -140,12 +140,12 @@ async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   const code = status["grpc-status"];
   if (code !== "0") {
     const reason = decodeURIComponent(String(status["grpc-message"] ?? "no reason given"));
-    throw new Error(`it rejects with gRPC status ${code}: ${reason}`);
+    throw new Error(`request failed with gRPC status ${code}: ${reason}`);
   }
   const body = Buffer.concat(pieces);
   const isWhole = body.length >= PREFIX_BYTES && body[0] === 0;
   if (isWhole && body.readUInt32BE(1) === body.length - PREFIX_BYTES) {
     return body.subarray(PREFIX_BYTES);
   }
-  throw new Error("its response is no gRPC message");
+  throw new Error("the response is not a gRPC message");
 }

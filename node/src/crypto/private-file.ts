@@ -1,7 +1,7 @@
 /**
- * Files that hold secrets: read only when nobody else can read them, created so that nobody else
- * ever could. Follows symbolic links, as Kubernetes mounts Secrets through them, and judges and
- * reads the same opened file, so that a swap in between cannot mix two.
+ * Reads and creates files that hold secrets, and checks that other users can't read them. Follows
+ * symbolic links, because Kubernetes mounts Secrets through them. Permissions are checked on the
+ * opened file, so it can't be swapped between the check and the read.
  */
 import {
   closeSync,
@@ -28,7 +28,7 @@ export type FileVersion = string;
 /** @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS */
 export function readPrivateFile(path: string): { text: string; version: FileVersion } {
   return attempt(path, "read", () => {
-    // Without O_NONBLOCK a named pipe in the file's place would stop the node, also a running one.
+    // Without O_NONBLOCK a named pipe at this path would block the node, even a running one.
     const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     try {
       const stats = fstatSync(file);
@@ -46,7 +46,7 @@ export function readPrivateFile(path: string): { text: string; version: FileVers
 
 /** @throws CryptoError KEY_RING_UNREADABLE */
 export function privateFileVersion(path: string): FileVersion {
-  return attempt(path, "look at", () => versionOf(statSync(path)));
+  return attempt(path, "stat", () => versionOf(statSync(path)));
 }
 
 /** Durable when it returns. @throws Error with the system's code when the file exists. */

@@ -4,8 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { stringify } from "yaml";
-import { generateKeyRing, type KeyRing } from "./key-ring.ts";
-import { loadSavedKeyRing } from "./saved-key-ring.ts";
+import { generateKeyRing, type KeyRing, loadSavedKeyRing } from "./key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
 test("a saved key ring is the file itself, its Secret, or a list with that Secret", (t) => {

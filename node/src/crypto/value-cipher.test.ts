@@ -166,7 +166,7 @@ test("after a rotation new values have the new key and old ones still open", () 
   const cipher = new ValueCipher(ringOf("k1", { k1: 1 }));
   const old = cipher.seal(bytes("a"), bytes("old"));
   cipher.replaceRing(ringOf("k2", { k1: 1, k2: 2 }));
-  assert.equal(keyIdOf(cipher.seal(bytes("a"), bytes("v"))), "k1", "not before it is told to");
+  assert.equal(keyIdOf(cipher.seal(bytes("a"), bytes("v"))), "k1", "not before sealWith");
   cipher.sealWith("k2");
   const fresh = cipher.seal(bytes("a"), bytes("new"));
   assert.equal(keyIdOf(old), "k1");

@@ -65,7 +65,7 @@ export class ValueCipher {
   /** Id of the key that seals. */
   #sealingKey: string;
   #sealer: Sealer;
-  /** Version and ring id, with room for a key name behind. */
+  /** Version and ring id, followed by space for a key name. */
   #aad: Buffer;
   #aadPrefixBytes: number;
   #sealed = 0;
@@ -209,7 +209,7 @@ export class ValueCipher {
       const shown = /^[\x21-\x7e]+$/.test(keyId) ? keyId : JSON.stringify(keyId);
       throw new CryptoError(
         "KEY_MISSING",
-        `a value is sealed with key ${shown}, which ring ${this.#ring.id} does not have`,
+        `a value is encrypted with key ${shown}, which ring ${this.#ring.id} does not have`,
       );
     }
     this.#subkeysDerived += 1;
@@ -236,11 +236,11 @@ export function keyIdOf(sealed: Uint8Array): string {
 function headerLength(sealed: Uint8Array): number {
   const [version, idBytes] = sealed;
   if (version !== undefined && version !== RECORD_VERSION) {
-    throw new CryptoError("RECORD_VERSION", `a sealed value has the unknown format ${version}`);
+    throw new CryptoError("RECORD_VERSION", `an encrypted value has the unknown format ${version}`);
   }
   const headerBytes = ID_AT + (idBytes ?? 0) + SALT_BYTES;
   if (sealed.length < headerBytes + COUNTER_BYTES + TAG_BYTES) {
-    throw new CryptoError("RECORD_TRUNCATED", `a sealed value has only ${sealed.length} bytes`);
+    throw new CryptoError("RECORD_TRUNCATED", `an encrypted value has only ${sealed.length} bytes`);
   }
   return headerBytes;
 }

@@ -6,9 +6,9 @@ import { type TestContext, test } from "node:test";
 import { TestKms } from "../../testing/crypto/kms-plugin.ts";
 import type { CryptoErrorCode } from "./crypto-error.ts";
 import type { Encryption } from "./encryption.ts";
+import { openEncryption } from "./encryption.ts";
 import { createKeyRingFile, loadKeyRing, parseKeyRing } from "./key-ring.ts";
 import { KmsPlugin } from "./kms-plugin.ts";
-import { openEncryption } from "./open-encryption.ts";
 import { type KeyRingDocument, wrapKeyRing } from "./wrap-key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
@@ -16,7 +16,7 @@ function text(value: string): Uint8Array {
   return new TextEncoder().encode(value);
 }
 
-interface Place {
+interface Fixture {
   readonly kms: TestKms;
   readonly directory: string;
   /** A key ring as it is generated. */
@@ -26,7 +26,7 @@ interface Place {
   readonly ring: KeyRingDocument;
 }
 
-async function place(t: TestContext): Promise<Place> {
+async function makeFixture(t: TestContext): Promise<Fixture> {
   const directory = mkdtempSync(join(tmpdir(), "kv-wrapped-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const kms = await new TestKms(t).start();
@@ -45,7 +45,7 @@ interface Opened {
 }
 
 /** @param onWaiting after each failure */
-function open({ kms, directory }: Place, path: string, onWaiting = async () => {}): Opened {
+function open({ kms, directory }: Fixture, path: string, onWaiting = async () => {}): Opened {
   const [reasons, errors]: [string[], string[]] = [[], []];
   const encryption = openEncryption({
     keyRingPath: path,
@@ -73,7 +73,7 @@ function rejection(code: CryptoErrorCode, message: RegExp) {
 }
 
 test("an encrypted key ring has the same keys, and shows none", async (t) => {
-  const at = await place(t);
+  const at = await makeFixture(t);
   const keys: Record<string, string> = JSON.parse(readFileSync(at.plain, "utf8")).keys;
   for (const key of Object.values(keys)) assert.ok(!JSON.stringify(at.ring).includes(key));
   const before = await open(at, at.plain).encryption;
@@ -83,22 +83,22 @@ test("an encrypted key ring has the same keys, and shows none", async (t) => {
 });
 
 test("a node waits for the key service, and says why", async (t) => {
-  const at = await place(t);
+  const at = await makeFixture(t);
   await at.kms.stop();
   at.kms.rejection = "no permission";
   const opened = open(at, at.wrapped, async () => {
     // First it's down, then it rejects, then it responds.
     if (opened.reasons.length === 1) await at.kms.start();
-    if (opened.reasons.at(-1)?.includes("rejects") === true) at.kms.rejection = "";
+    if (opened.reasons.at(-1)?.includes("gRPC status") === true) at.kms.rejection = "";
   });
   await opened.encryption;
   const [down = "", ...rejected] = opened.reasons;
   assert.match(down, /^key service .*socket: connect ENOENT/);
-  assert.match(rejected.at(-1) ?? "", /it rejects with gRPC status 7: no permission$/);
+  assert.match(rejected.at(-1) ?? "", /request failed with gRPC status 7: no permission$/);
 });
 
 test("a running node needs the service for new keys only", async (t) => {
-  const at = await place(t);
+  const at = await makeFixture(t);
   const { encryption: opening, errors } = open(at, at.wrapped);
   const encryption = await opening;
   const { calls } = at.kms;
@@ -131,7 +131,7 @@ test("a running node needs the service for new keys only", async (t) => {
 });
 
 test("an encrypted key is rejected elsewhere, when damaged, and without a service", async (t) => {
-  const { kms, ring, wrapped: path } = await place(t);
+  const { kms, ring, wrapped: path } = await makeFixture(t);
   const { active, keys } = ring;
   const key = keys[active] ?? "";
   const parse = async (changes: object, service: KmsPlugin | null = new KmsPlugin(kms.socket)) => {

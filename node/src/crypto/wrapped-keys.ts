@@ -1,7 +1,7 @@
 /**
- * Keys that stand in the key ring as an external key service has encrypted them. The service is
- * asked once for each: an opened key stays in memory, so a running node doesn't need the service.
- * Keys must never be written anywhere.
+ * Keys in the key ring that an external key service has encrypted (envelope encryption). The
+ * service decrypts each once. The key then stays in memory, so a running node doesn't need the
+ * service. Decrypted keys must never be written anywhere.
  */
 import { CryptoError } from "./crypto-error.ts";
 import type { KeyService } from "./kms-plugin.ts";
@@ -12,8 +12,8 @@ export const WRAPPED = "kms-v2:";
 const OPENED_MAX = 512;
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/;
 
-/** Where a key stands. */
-export interface KeyPlace {
+/** Identifies a key in a key ring. */
+export interface KeyRef {
   readonly ringId: string;
   readonly keyId: string;
 }
@@ -21,8 +21,8 @@ export interface KeyPlace {
 export class WrappedKeys {
   readonly #service: KeyService | null;
   readonly #opened = new Map<string, Buffer>();
-  #question: Promise<void> | null = null;
-  /** Why the last question failed, and what it was about. */
+  #request: Promise<void> | null = null;
+  /** Why the last request to the service failed, and for which key. */
   #failure: { readonly text: string; readonly error: CryptoError } | null = null;
 
   /** @param service null: none is configured */
@@ -32,13 +32,13 @@ export class WrappedKeys {
 
   /**
    * The key's bytes. If the service hasn't decrypted it yet, it's asked to, for a later call.
-   * @throws CryptoError KEY_WRAPPED, KEY_SERVICE_UNAVAILABLE if the last question failed,
+   * @throws CryptoError KEY_WRAPPED, KEY_SERVICE_UNAVAILABLE if the last request failed,
    * KEY_RING_INVALID
    */
-  open(place: KeyPlace, text: string): Buffer {
-    const { keyId, ringId } = place;
+  open(ref: KeyRef, text: string): Buffer {
+    const { keyId, ringId } = ref;
     const plain = this.#opened.get(text);
-    if (plain !== undefined) return unbind(place, plain);
+    if (plain !== undefined) return unbind(ref, plain);
     if (this.#service === null) {
       const what = `key ${keyId} of ring ${ringId} is encrypted: set keyService.socket`;
       throw new CryptoError("KEY_RING_INVALID", what);
@@ -49,9 +49,9 @@ export class WrappedKeys {
       throw new CryptoError("KEY_RING_INVALID", what);
     }
     const failure = this.#failure;
-    this.#question ??= this.#ask(this.#service, place, text);
+    this.#request ??= this.#decrypt(this.#service, ref, text);
     if (failure?.text === text) throw failure.error;
-    throw new CryptoError("KEY_WRAPPED", `the key service is asked for key ${keyId}`);
+    throw new CryptoError("KEY_WRAPPED", `waiting for the key service to decrypt key ${keyId}`);
   }
 
   /**
@@ -64,16 +64,16 @@ export class WrappedKeys {
         return use();
       } catch (error) {
         if (!(error instanceof CryptoError) || error.code !== "KEY_WRAPPED") throw error;
-        await this.#question;
+        await this.#request;
       }
     }
   }
 
-  async #ask(service: KeyService, place: KeyPlace, text: string): Promise<void> {
+  async #decrypt(service: KeyService, ref: KeyRef, text: string): Promise<void> {
     try {
       const plain = await service.unwrap(Buffer.from(text.slice(WRAPPED.length), "base64"));
       // A wrong response must not be remembered: the next one may be right.
-      unbind(place, Buffer.from(plain));
+      unbind(ref, Buffer.from(plain));
       const [oldest] = this.#opened.keys();
       if (this.#opened.size >= OPENED_MAX && oldest !== undefined) this.#opened.delete(oldest);
       this.#opened.set(text, Buffer.from(plain));
@@ -84,30 +84,26 @@ export class WrappedKeys {
       const error = isExpected ? cause : new CryptoError("KEY_RING_INVALID", damaged, { cause });
       this.#failure = { text, error };
     } finally {
-      this.#question = null;
+      this.#request = null;
     }
   }
 }
 
 /** The text for the key ring. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
-export async function wrapKey(
-  service: KeyService,
-  place: KeyPlace,
-  key: Uint8Array,
-): Promise<string> {
-  const wrapped = await service.wrap(Buffer.concat([nameOf(place), key]));
+export async function wrapKey(service: KeyService, ref: KeyRef, key: Uint8Array): Promise<string> {
+  const wrapped = await service.wrap(Buffer.concat([nameOf(ref), key]));
   return WRAPPED + Buffer.from(wrapped).toString("base64");
 }
 
-/** Encrypted with the key, so that nobody can put it under another name or into another ring. */
-function nameOf({ ringId, keyId }: KeyPlace): Buffer {
+/** Encrypted with the key, so that it can't be moved to another id or another ring. */
+function nameOf({ ringId, keyId }: KeyRef): Buffer {
   return Buffer.from(`${ringId}\0${keyId}\0`);
 }
 
-function unbind(place: KeyPlace, plain: Buffer): Buffer {
-  const name = nameOf(place);
+function unbind(ref: KeyRef, plain: Buffer): Buffer {
+  const name = nameOf(ref);
   if (plain.subarray(0, name.length).equals(name)) return Buffer.from(plain.subarray(name.length));
-  const { ringId, keyId } = place;
-  const what = `what stands as key ${keyId} of ring ${ringId} was encrypted as another key`;
+  const { ringId, keyId } = ref;
+  const what = `key ${keyId} of ring ${ringId} was encrypted as another key`;
   throw new CryptoError("KEY_RING_INVALID", what);
 }

@@ -1,4 +1,4 @@
-/** What the metrics tell of the process itself, access control and encryption. */
+/** Metrics of the process, access control and encryption. */
 import type { NodePhase } from "../replica/index.ts";
 import {
   boolean,
@@ -90,10 +90,10 @@ export const processMetrics: readonly PulledMetric[] = [
   ),
   bytes(
     "kvcluster_disk_free_bytes",
-    "Free on the file system of the data directory. Below the reserve writes are rejected.",
+    "Free space on the data volume. Below the reserve, writes are rejected.",
     ({ disk }) => single(disk?.freeBytes),
   ),
-  bytes("kvcluster_disk_size_bytes", "Size of the file system of the data directory.", ({ disk }) =>
+  bytes("kvcluster_disk_size_bytes", "Size of the data volume.", ({ disk }) =>
     single(disk?.sizeBytes),
   ),
 ];
@@ -111,13 +111,13 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["limit"],
     items(
       "kvcluster_limited_requests_total",
-      "Requests rejected at a limit of their client's policies. The log says whose.",
+      "Requests rejected by a per-client limit. The log names the clients.",
       ({ limited }) => [...limited].map(([limit, value]) => ({ labels: { limit }, value })),
     ),
   ),
   items(
     "kvcluster_auth_token_cache_hits_total",
-    "Requests whose token had been verified before.",
+    "Requests whose token was in the cache.",
     ({ auth }) => single(auth.cacheHits),
   ),
   items(
@@ -125,19 +125,16 @@ export const accessMetrics: readonly PulledMetric[] = [
     "Requests whose token had to be verified.",
     ({ auth }) => single(auth.cacheMisses),
   ),
-  items("kvcluster_auth_cached_tokens", "Verified tokens that are remembered.", ({ auth }) =>
+  items("kvcluster_auth_cached_tokens", "Verified tokens in the cache.", ({ auth }) =>
     single(auth.cachedTokens),
   ),
-  items("kvcluster_auth_keys", "Keys that tokens are verified with.", ({ auth }) =>
-    single(auth.keys.length),
-  ),
-  items("kvcluster_auth_policies", "Policies in force.", ({ auth }) => single(auth.policies)),
+  items("kvcluster_auth_keys", "Token verification keys.", ({ auth }) => single(auth.keys.length)),
+  items("kvcluster_auth_policies", "Loaded access policies.", ({ auth }) => single(auth.policies)),
   labelled(
     ["source"],
     items(
       "kvcluster_auth_reloads_total",
-      "Changed files with keys, policies, peer secrets or certificates that were loaded while " +
-        "running.",
+      "Successful reloads of keys, policies, peer secrets and certificates.",
       (snapshot) => bySource(snapshot, ({ reloads }) => reloads),
     ),
   ),
@@ -145,7 +142,7 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["source"],
     items(
       "kvcluster_auth_reload_failures_total",
-      "Checks of these files that found a change which can't be used.",
+      "Failed reloads of keys, policies, peer secrets and certificates.",
       (snapshot) => bySource(snapshot, ({ failures }) => failures),
     ),
   ),
@@ -153,30 +150,30 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["source"],
     boolean(
       "kvcluster_auth_files_stale",
-      "1 while a file is invalid and its previous content is in use. Act.",
+      "1 while a file is invalid and its previous content is in use.",
       (snapshot) => bySource(snapshot, ({ stale }) => (stale ? 1 : 0)),
     ),
   ),
   items(
     "kvcluster_audit_entries_total",
-    "Entries of the audit log. Omitted without one, as are the next two.",
+    "Audit log entries. Omitted if the audit log is disabled.",
     ({ audit }) => single(audit?.entries),
   ),
   items(
     "kvcluster_audit_entries_lost_total",
-    "Entries that the audit log had no room for. Act.",
+    "Audit log entries dropped because the buffer was full.",
     ({ audit }) => single(audit?.lost),
   ),
   boolean(
     "kvcluster_audit_failing",
-    "1 while the audit log can't be written. The node's log says why. Act.",
+    "1 while the audit log can't be written. The node's log says why.",
     ({ audit }) => flag(audit?.isFailing),
   ),
   labelled(
     ["port"],
     seconds(
       "kvcluster_certificate_not_before_timestamp_seconds",
-      "Start of the validity of a port's certificate. Omitted without TLS.",
+      "Time at which a port's certificate becomes valid. Omitted without TLS.",
       (snapshot) => byPort(snapshot, "notBefore"),
     ),
   ),
@@ -184,7 +181,7 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["port"],
     seconds(
       "kvcluster_certificate_not_after_timestamp_seconds",
-      "When a port's certificate expires. Omitted without TLS.",
+      "Time at which a port's certificate expires. Omitted without TLS.",
       (snapshot) => byPort(snapshot, "notAfter"),
     ),
   ),
@@ -202,8 +199,8 @@ export const encryptionMetrics: readonly PulledMetric[] = [
     ({ encryption }) => single(encryption?.opened),
   ),
   items(
-    "kvcluster_values_rejected_total",
-    "Values that did not decrypt: damaged, moved to another key, or the key is gone. Act.",
+    "kvcluster_decryption_failures_total",
+    "Values that failed to decrypt because they're corrupt or their key is missing.",
     ({ encryption }) => single(encryption?.rejected),
   ),
   items(
@@ -213,8 +210,7 @@ export const encryptionMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_keyring_older_keys_needed",
-    "Keys that older values of this node may need. 0: it needs only the key that new values " +
-      "are encrypted with.",
+    "Old encryption keys that this node's data may still need. 0 once a rotation is complete.",
     ({ encryption }) => single(encryption?.olderKeys.length),
   ),
   labelled(
@@ -229,7 +225,7 @@ export const encryptionMetrics: readonly PulledMetric[] = [
   labelled(
     ["key_id"],
     info(
-      "kvcluster_sealing_key_info",
+      "kvcluster_encryption_key_info",
       "1, with the id of the key that new values are encrypted with in its label. Omitted while " +
         "this node can't encrypt.",
       ({ encryption }) =>
@@ -240,17 +236,17 @@ export const encryptionMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_keyring_reloads_total",
-    "Changed key rings that were taken into use without a restart.",
+    "Successful reloads of the key ring.",
     ({ encryption }) => single(encryption?.reloads),
   ),
   items(
     "kvcluster_keyring_reload_failures_total",
-    "Changed key rings that could not be used.",
+    "Failed reloads of the key ring.",
     ({ encryption }) => single(encryption?.reloadFailures),
   ),
   boolean(
     "kvcluster_keyring_stale",
-    "1 while the key ring file is invalid and the previous one is in use. Act.",
+    "1 while the key ring file is invalid and the previous one is in use.",
     ({ encryption }) => (encryption === null ? [] : flag(encryption.reloadProblem !== null)),
   ),
 ];

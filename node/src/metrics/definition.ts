@@ -1,6 +1,6 @@
 /**
- * What a metric is. Every metric of KVCluster is defined once, with its meaning; the page and the
- * reference are both made from the definition. A label has few values, known beforehand: routes,
+ * Builders for metric definitions. Each metric is defined once, and both `/metrics` and the
+ * reference are generated from it. A label has few values, known beforehand: routes,
  * codes, reasons, members; never a key, a subject or an address.
  */
 
@@ -20,7 +20,7 @@ export interface MetricDoc {
   readonly unit: MetricUnit;
   readonly labels: readonly string[];
   /** One or two sentences; also the HELP line. */
-  readonly meaning: string;
+  readonly help: string;
 }
 
 export interface Sample {
@@ -28,7 +28,7 @@ export interface Sample {
   readonly value: number;
 }
 
-/** Everything there is to tell, looked at once for each scrape so that metrics fit together. */
+/** The node's state, read once per scrape so that the metrics are consistent. */
 export interface Snapshot {
   readonly version: string;
   readonly phase: NodePhase;
@@ -78,9 +78,9 @@ export function stateSet<S extends string>(
 }
 
 function inUnit(unit: MetricUnit) {
-  return (name: string, meaning: string, read: PulledMetric["read"]): PulledMetric => {
+  return (name: string, help: string, read: PulledMetric["read"]): PulledMetric => {
     const type = name.endsWith("_total") ? "counter" : "gauge";
-    return { name, type, unit, labels: [], meaning, read };
+    return { name, type, unit, labels: [], help, read };
   };
 }
 

@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { Histogram, Registry } from "prom-client";
 import { createDurationHistogram, renderHistograms, requestBuckets } from "./duration-histogram.ts";
 
-const doc = { name: "x_seconds", meaning: "Some durations." };
+const doc = { name: "x_seconds", help: "Some durations." };
 
 test("what is printed equals what prom-client prints for the same observations", async () => {
   const registry = new Registry();
   const theirs = new Histogram({
     name: doc.name,
-    help: doc.meaning,
+    help: doc.help,
     labelNames: ["method", "route"],
     buckets: [...requestBuckets],
     registers: [registry],

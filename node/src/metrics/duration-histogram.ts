@@ -88,11 +88,11 @@ export function createDurationHistogram(options: {
 
 /** HELP and TYPE of a histogram, then its lines. */
 export function renderHistograms(
-  doc: { readonly name: string; readonly meaning: string },
+  doc: { readonly name: string; readonly help: string },
   histograms: Iterable<DurationHistogram>,
 ): string {
   return [
-    `# HELP ${doc.name} ${doc.meaning}`,
+    `# HELP ${doc.name} ${doc.help}`,
     `# TYPE ${doc.name} histogram`,
     ...[...histograms].flatMap((histogram) => histogram.render()),
   ].join("\n");

@@ -1,4 +1,4 @@
-// Exports of the metrics: what the API and the composition root may use.
+/** A node's Prometheus metrics, and the server for them and the health checks. */
 
 export type { MetricDoc } from "./definition.ts";
 export { createMetrics, type Metrics, metricGroups } from "./metrics.ts";

@@ -2,8 +2,8 @@
 import type { MemoryUsage } from "../service/index.ts";
 import { bytes, labelled, type PulledMetric } from "./definition.ts";
 
-function byKind(name: string, meaning: string, read: (usage: MemoryUsage) => number): PulledMetric {
-  const metric = bytes(name, meaning, ({ memory }) =>
+function byKind(name: string, help: string, read: (usage: MemoryUsage) => number): PulledMetric {
+  const metric = bytes(name, help, ({ memory }) =>
     memory.map((usage) => ({ labels: { kind: usage.kind }, value: read(usage) })),
   );
   return labelled(["kind"], metric);

@@ -1,8 +1,7 @@
 /**
- * The listener of the metrics port: the metrics page and the health checks, for scrapers and probes
- * that must not need a token nor reach the client port. Takes nothing but GET and HEAD. When there
- * are too many connections an unused one gives way: whoever holds sockets open must not keep the
- * probes out, or a healthy node is restarted.
+ * The server on the metrics port: `/metrics` and the health checks, without authentication. Accepts
+ * only GET and HEAD. At the connection limit it closes an idle connection, so that a client that
+ * holds sockets open can't block the probes and get a healthy node restarted.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -21,7 +20,7 @@ export interface MetricsServerOptions {
   readonly port: number;
   readonly page: MetricsPage;
   readonly health: Pick<Health, "check">;
-  /** Told of a page that could not be made. */
+  /** Called when a request or the listener fails. */
   readonly onError: (error: Error) => void;
 }
 
@@ -37,7 +36,7 @@ const REQUEST_TIMEOUT_MS = 5_000;
 const TIMEOUTS_CHECKED_MS = 1_000;
 const HEADER_BYTES_MAX = 8192;
 
-/** Rendering a page takes longer than answering most requests of clients. */
+/** Rendering the page takes longer than most client requests. */
 const RENDER_INTERVAL_MS = 1_000;
 
 interface Reply {
@@ -61,8 +60,8 @@ async function respond(request: IncomingMessage, options: MetricsServerOptions):
   try {
     return { status: 200, type: options.page.contentType, body: await options.page.render() };
   } catch (cause) {
-    options.onError(new Error("the metrics page could not be made", { cause }));
-    return plain(500, "the metrics page could not be made; see the node's log\n");
+    options.onError(new Error("couldn't render the metrics", { cause }));
+    return plain(500, "couldn't render the metrics; see the node's log\n");
   }
 }
 
@@ -99,13 +98,13 @@ function shareRendering({ contentType, render }: MetricsPage): MetricsPage {
   };
 }
 
-/** Open connections in order of arrival, and those that are being answered. */
+/** Open connections in order of arrival, and those that are being served. */
 class Connections {
   readonly #open = new Set<Socket>();
   readonly #responding = new Set<Socket>();
 
   take(socket: Socket): void {
-    if (this.#open.size >= METRICS_CONNECTIONS_MAX) this.#makeRoom();
+    if (this.#open.size >= METRICS_CONNECTIONS_MAX) this.#evictOne();
     this.#open.add(socket);
     socket.once("close", () => this.#open.delete(socket));
   }
@@ -115,8 +114,8 @@ class Connections {
     response.once("close", () => this.#responding.delete(socket));
   }
 
-  /** The oldest one that is not being answered goes, or else the oldest. */
-  #makeRoom(): void {
+  /** Closes the oldest idle connection, or else the oldest one. */
+  #evictOne(): void {
     const open = [...this.#open];
     const leaving = open.find((socket) => !this.#responding.has(socket)) ?? open[0];
     if (leaving === undefined) return;

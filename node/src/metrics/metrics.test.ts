@@ -13,7 +13,7 @@ test("the page is the text format, with every metric of its documented type", as
     const parsed = page.get(doc.name);
     assert.ok(parsed !== undefined, `${doc.name} is missing`);
     assert.equal(parsed.type, doc.type, doc.name);
-    assert.equal(parsed.help, doc.meaning);
+    assert.equal(parsed.help, doc.help);
   }
   const ours = [...page.keys()].filter((name) => name.startsWith("kvcluster_"));
   assert.equal(ours.length, docs.length, "and no other");
@@ -63,7 +63,7 @@ test("metrics are those of the node's parts, in the units that the names say", a
     ["kvcluster_audit_entries_lost_total", "", 6],
     ["kvcluster_audit_failing", "", 1],
     ["kvcluster_watches", "", 3],
-    ["kvcluster_watch_changes_total", "", 40],
+    ["kvcluster_watch_events_total", "", 40],
     ["kvcluster_disk_free_bytes", "", 6000],
     ["kvcluster_disk_size_bytes", "", 20_000],
     ["kvcluster_keys", "", 40],
@@ -98,17 +98,17 @@ test("a blank node has a page: what it cannot know is absent, not zero", async (
   assert.equal(page.get("kvcluster_ready")?.samples.get("kvcluster_ready"), 0);
 });
 
-test("a scrape looks at the node once, and each scrape again", async () => {
-  let looks = 0;
+test("a scrape reads the node's state once, and each scrape again", async () => {
+  let reads = 0;
   const metrics = createMetrics(
     makeSources(() => {
-      looks += 1;
-      const state = { ...leaderStatus.state, keys: looks };
+      reads += 1;
+      const state = { ...leaderStatus.state, keys: reads };
       return { ...leaderStatus, state };
     }),
   );
   const [first, second] = await Promise.all([metrics.render(), metrics.render()]);
-  assert.equal(looks, 1, "scrapes that come together share a page");
+  assert.equal(reads, 1, "scrapes that come together share a page");
   assert.equal(first, second);
   const third = parseExposition(await metrics.render());
   assert.equal(third.get("kvcluster_keys")?.samples.get("kvcluster_keys"), 2);
@@ -148,13 +148,13 @@ test("durations of the store are observed where they happen", async () => {
 });
 
 test("names follow the conventions of Prometheus", () => {
-  for (const { name, type, unit, meaning } of docs) {
+  for (const { name, type, unit, help } of docs) {
     assert.match(name, /^kvcluster_[a-z][a-z_]*$/);
     assert.equal(name.endsWith("_total"), type === "counter", name);
     const plain = name.replace(/_total$/, "");
     if (unit === "seconds" || unit === "bytes") assert.ok(plain.endsWith(`_${unit}`), name);
     if (unit === "info") assert.ok(plain.endsWith("_info"), name);
-    assert.match(meaning, /^[A-Z0-9].*\.$/, name);
+    assert.match(help, /^[A-Z0-9].*\.$/, name);
   }
   assert.equal(new Set(docs.map(({ name }) => name)).size, docs.length);
 });

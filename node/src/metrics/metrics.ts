@@ -18,20 +18,17 @@ import {
   renderHistograms,
   storageBuckets,
 } from "./duration-histogram.ts";
-import { LeaderLog } from "./leader-log.ts";
-import { leaseMetrics } from "./lease-metrics.ts";
+import { LeaderLog, MetricHistory } from "./history.ts";
 import { memoryMetrics } from "./memory-metrics.ts";
-import { MetricHistory } from "./metric-ring.ts";
 import type { MetricsPage } from "./metrics-server.ts";
 import { peerMetrics } from "./peer-metrics.ts";
-import { replicaMetrics } from "./replica-metrics.ts";
+import { leaseMetrics, replicaMetrics, watchMetrics } from "./replica-metrics.ts";
 import {
   createRequestRecorder,
   type RequestRecorder,
   requestCountDoc,
   requestDurationDoc,
 } from "./request-recorder.ts";
-import { watchMetrics } from "./watch-metrics.ts";
 
 /** Where the metrics come from; each is asked once for each scrape. */
 export interface MetricsSources {
@@ -66,7 +63,7 @@ const logSyncDoc: MetricDoc = {
   type: "histogram",
   unit: "seconds",
   labels: [],
-  meaning: "Writes of the Raft log until they are durable (fdatasync). Slow: every write is slow.",
+  help: "Latency of Raft log writes, including fdatasync. Every write waits for it.",
 };
 
 const applyDoc: MetricDoc = {
@@ -74,12 +71,12 @@ const applyDoc: MetricDoc = {
   type: "histogram",
   unit: "seconds",
   labels: [],
-  meaning: "Applying a batch of committed entries to the state.",
+  help: "Time to apply a batch of committed entries.",
 };
 
 const pulledGroups: readonly { readonly title: string; readonly metrics: PulledMetric[] }[] = [
   { title: "Process", metrics: [...processMetrics] },
-  { title: "Consensus and store", metrics: [...replicaMetrics] },
+  { title: "Raft and storage", metrics: [...replicaMetrics] },
   { title: "Leases", metrics: [...leaseMetrics] },
   { title: "Watches", metrics: [...watchMetrics] },
   { title: "Memory budget", metrics: [...memoryMetrics] },
@@ -94,7 +91,7 @@ export const metricGroups: readonly {
   readonly metrics: readonly MetricDoc[];
 }[] = [
   { title: "HTTP", metrics: [requestCountDoc, requestDurationDoc] },
-  { title: "Durations of the store", metrics: [logSyncDoc, applyDoc] },
+  { title: "Disk latency", metrics: [logSyncDoc, applyDoc] },
   ...pulledGroups,
 ];
 
@@ -126,7 +123,7 @@ function takeSnapshot(sources: MetricsSources): Snapshot {
 function register(registry: Registry, doc: MetricDoc, read: () => readonly Sample[]): void {
   const shared = {
     name: doc.name,
-    help: doc.meaning,
+    help: doc.help,
     labelNames: [...doc.labels],
     registers: [registry],
   };
@@ -166,7 +163,7 @@ function makeStorageHistogram({ name }: MetricDoc): DurationHistogram {
   return createDurationHistogram({ name, labels: {}, buckets: storageBuckets });
 }
 
-/** The system tells it in a file: without a free descriptor, there is no metric. */
+/** Reading the RSS opens a file, which fails if the process is out of file descriptors. */
 function memoryBytesNow(): number | null {
   try {
     return process.memoryUsage.rss();
@@ -210,7 +207,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
   const stats = new MetricHistory();
   const leaders = new LeaderLog();
 
-  async function renderOnce(): Promise<string> {
+  async function renderPage(): Promise<string> {
     try {
       snapshot = takeSnapshot(sources);
       return [
@@ -229,7 +226,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
     contentType: registry.contentType,
     render: () => {
       // Scrapers that come together share one page: it costs more than any request.
-      underway ??= renderOnce().finally(() => {
+      underway ??= renderPage().finally(() => {
         underway = null;
       });
       return underway;

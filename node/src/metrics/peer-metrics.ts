@@ -1,5 +1,5 @@
 /**
- * What the metrics tell of the other members: how far behind they are and the traffic with them.
+ * Metrics of the peers: their lag, and the traffic to and from them.
  * The label `peer` is a member's name, so there are as many values as members; the samples of a
  * member that was removed are gone.
  */
@@ -7,7 +7,7 @@ import type { PeerStats } from "../transport/index.ts";
 import type { PulledMetric, Sample, Snapshot } from "./definition.ts";
 import { boolean, bytes, entries, items, labelled, seconds, single } from "./definition.ts";
 
-/** Names by id; a peer that is no member (yet) is told by its id. */
+/** Names by id; a peer that isn't a member yet is labeled with its id. */
 function namePeers({ replica }: Snapshot): (id: number) => string {
   const names = new Map<number, string>();
   for (const member of replica?.raft.configuration.members ?? []) names.set(member.id, member.name);
@@ -56,7 +56,7 @@ const progressMetrics: readonly PulledMetric[] = [
     ["peer"],
     entries(
       "kvcluster_peer_lag_entries",
-      "Log entries that a member is known to lack. On the leader only.",
+      "Log entries by which a peer lags. Only the leader reports it.",
       readLag,
     ),
   ),
@@ -64,7 +64,7 @@ const progressMetrics: readonly PulledMetric[] = [
     ["peer"],
     boolean(
       "kvcluster_peer_active",
-      "1 when a member responded within the last election timeout. On the leader only.",
+      "1 if a peer responded within the last election timeout. Only the leader reports it.",
       readActive,
     ),
   ),
@@ -73,78 +73,77 @@ const progressMetrics: readonly PulledMetric[] = [
 const linkMetrics: readonly PulledMetric[] = [
   boolean(
     "kvcluster_peer_connected",
-    "1 while the connection that this node dialled to a member is up.",
+    "1 if the outbound connection to a peer is up.",
     pullPeers((peer) => (peer.connected ? 1 : 0)),
   ),
   boolean(
     "kvcluster_peer_urgent_connected",
-    "1 while heartbeats to a member have a connection of their own.",
+    "1 if the dedicated connection for heartbeats to a peer is up.",
     pullPeers((peer) => (peer.urgentConnected ? 1 : 0)),
   ),
   seconds(
     "kvcluster_peer_round_trip_seconds",
-    "Round trip of the latest ping to a member.",
+    "Round-trip time of the latest ping to a peer.",
     pullPeers((peer) => (peer.roundTripMs === null ? null : peer.roundTripMs / 1000)),
   ),
   items(
-    "kvcluster_peer_queue_items",
-    "Messages that wait to be sent to a member.",
+    "kvcluster_peer_queue_messages",
+    "Messages queued for a peer.",
     pullPeers((peer) => peer.queueMessages),
   ),
   bytes(
     "kvcluster_peer_queue_bytes",
-    "Size of the messages that wait to be sent to a member.",
+    "Size of the messages queued for a peer.",
     pullPeers((peer) => peer.queueBytes),
   ),
   bytes(
     "kvcluster_peer_sent_bytes_total",
-    "Bytes sent to a member, snapshots included.",
+    "Bytes sent to a peer, snapshots included.",
     pullPeers((peer) => peer.bytesSent),
   ),
   bytes(
     "kvcluster_peer_received_bytes_total",
-    "Bytes received from a member, snapshots included.",
+    "Bytes received from a peer, snapshots included.",
     pullPeers((peer) => peer.bytesReceived),
   ),
   items(
     "kvcluster_peer_sent_messages_total",
-    "Messages sent to a member.",
+    "Messages sent to a peer.",
     pullPeers((peer) => peer.messagesSent),
   ),
   items(
     "kvcluster_peer_received_messages_total",
-    "Messages received from a member.",
+    "Messages received from a peer.",
     pullPeers((peer) => peer.messagesReceived),
   ),
   items(
     "kvcluster_peer_dropped_messages_total",
-    "Messages to a member dropped: its queue was full, it was unreachable, or they were " +
-      "too large.",
+    "Messages to a peer dropped due to a full queue, a lost connection or their size.",
     pullPeers((peer) => peer.messagesDropped),
   ),
   items(
     "kvcluster_peer_connects_total",
-    "Connections made to a member.",
+    "Connections established to a peer.",
     pullPeers((peer) => peer.connects),
   ),
   items(
     "kvcluster_peer_connect_failures_total",
-    "Attempts to connect to a member that failed.",
+    "Failed attempts to connect to a peer.",
     pullPeers((peer) => peer.connectFailures),
   ),
   items(
-    "kvcluster_peer_breaks_total",
-    "Connections with a member that were lost after they were made.",
+    "kvcluster_peer_disconnects_total",
+    "Established connections with a peer that were lost.",
     pullPeers((peer) => peer.breaks),
   ),
   bytes(
     "kvcluster_peer_snapshot_sent_bytes_total",
-    "Bytes of snapshots sent to a member.",
+    "Bytes of snapshots sent to a peer.",
     pullPeers((peer) => peer.snapshotBytesSent),
   ),
   bytes(
     "kvcluster_peer_snapshot_received_bytes_total",
-    "Bytes of snapshots received from a member.",
+    "Bytes of snapshots received from a peer.",
     pullPeers((peer) => peer.snapshotBytesReceived),
   ),
 ].map((metric) => labelled(["peer"], metric));
@@ -161,7 +160,7 @@ const listenerMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_transport_protocol_errors_total",
-    "Peer connections closed because of a damaged or impossible frame.",
+    "Peer connections closed because of an invalid frame.",
     ({ transport }) => single(transport?.protocolErrors),
   ),
   items(
@@ -169,25 +168,19 @@ const listenerMetrics: readonly PulledMetric[] = [
     "Messages for nodes that are neither members nor connected.",
     ({ transport }) => single(transport?.messagesUnroutable),
   ),
-  items(
-    "kvcluster_transport_inbound_connections",
-    "Connections that other members hold to this node.",
-    ({ transport }) => single(transport?.inboundConnections),
+  items("kvcluster_transport_inbound_connections", "Inbound peer connections.", ({ transport }) =>
+    single(transport?.inboundConnections),
   ),
   items(
     "kvcluster_transport_pending_handshakes",
-    "Peer connections that have not proved yet that they belong to the cluster.",
+    "Inbound peer connections that haven't authenticated yet.",
     ({ transport }) => single(transport?.pendingHandshakes),
   ),
-  items(
-    "kvcluster_snapshots_sending",
-    "Snapshots on their way to other members.",
-    ({ transport }) => single(transport?.snapshotsSending),
+  items("kvcluster_snapshots_sending", "Snapshots being sent to peers.", ({ transport }) =>
+    single(transport?.snapshotsSending),
   ),
-  items(
-    "kvcluster_snapshots_receiving",
-    "Snapshots that are arriving at this node.",
-    ({ transport }) => single(transport?.snapshotsReceiving),
+  items("kvcluster_snapshots_receiving", "Snapshots being received.", ({ transport }) =>
+    single(transport?.snapshotsReceiving),
   ),
 ];
 

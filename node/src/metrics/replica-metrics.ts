@@ -1,4 +1,4 @@
-/** What the metrics tell of consensus, the state machine and the store of this node. */
+/** Metrics of Raft, the store, leases and watches. */
 import { FEATURE_VERSION } from "../kv/index.ts";
 import type { ReplicaStatus } from "../replica/index.ts";
 import {
@@ -31,12 +31,12 @@ function countMembers({ replica }: Snapshot, role: "voter" | "learner"): number 
 const raftMetrics: readonly PulledMetric[] = [
   boolean(
     "kvcluster_has_leader",
-    "1 when this node knows a leader. 0 on any node for longer than an election: act.",
+    "1 if this node has a leader. Alert if it's 0 for longer than an election takes.",
     pull(({ raft }) => (raft.leader === null ? 0 : 1)),
   ),
   boolean(
     "kvcluster_is_leader",
-    "1 when this node is the leader. The sum over the cluster is 1.",
+    "1 if this node is the leader. The sum over the cluster is 1.",
     pull(({ raft }) => (raft.role === "leader" ? 1 : 0)),
   ),
   labelled(
@@ -47,14 +47,14 @@ const raftMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_leader_changes_total",
-    "Changes of leader that this node has seen since it started.",
+    "Leader changes that this node has seen.",
     pull(({ counters }) => counters.leaderChanges),
   ),
   labelled(
     ["role"],
     items(
       "kvcluster_members",
-      "Members in the configuration in force, by role voter and learner.",
+      "Members in the current configuration, by role: voter or learner.",
       (snapshot) =>
         snapshot.replica === null
           ? []
@@ -99,32 +99,32 @@ const raftMetrics: readonly PulledMetric[] = [
 const proposalMetrics: readonly PulledMetric[] = [
   entries(
     "kvcluster_proposals_committed_total",
-    "Log entries committed since the cluster was made. Lags behind on a slow node.",
+    "Log entries committed since the cluster was created. Lags behind on a slow node.",
     pull(({ raft }) => raft.commitIndex),
   ),
   entries(
     "kvcluster_proposals_applied_total",
-    "Log entries applied since the cluster was made; the gap to committed is the backlog.",
+    "Log entries applied since the cluster was created; the gap to committed is the backlog.",
     pull(({ state }) => state.appliedIndex),
   ),
   entries(
     "kvcluster_proposals_accepted_total",
-    "Proposals of clients of this node that the leader appended, since it started.",
+    "Proposals from this node that the leader appended.",
     pull(({ counters }) => counters.proposalsAccepted),
   ),
   entries(
     "kvcluster_proposals_failed_total",
-    "Proposals of clients of this node that were rejected or not answered in time.",
+    "Proposals from this node that were rejected or timed out.",
     pull(({ counters }) => counters.proposalsFailed),
   ),
   entries(
     "kvcluster_proposals_pending",
-    "Proposals of clients of this node that wait to be applied.",
+    "Proposals from this node that are waiting to be applied.",
     pull(({ counters }) => counters.proposalsPending),
   ),
   items(
     "kvcluster_reads_pending",
-    "Linearizable reads that wait for the leader's confirmation or for the apply.",
+    "Linearizable reads waiting for a read index, or for it to be applied.",
     pull(({ counters }) => counters.readsPending),
   ),
   entries(
@@ -134,12 +134,12 @@ const proposalMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_inbox_items",
-    "Inputs that wait for the consensus loop. At its limit requests are OVERLOADED.",
+    "Inputs queued for the Raft loop. At its limit, requests get OVERLOADED.",
     pull(({ counters }) => counters.inboxItems),
   ),
   bytes(
     "kvcluster_inbox_bytes",
-    "Size of the inputs that wait for the consensus loop.",
+    "Size of the inputs queued for the Raft loop.",
     pull(({ counters }) => counters.inboxBytes),
   ),
 ];
@@ -155,7 +155,7 @@ const storeMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_keys",
-    "Keys that exist.",
+    "Number of keys.",
     pull(({ state }) => state.keys),
   ),
   items(
@@ -170,7 +170,7 @@ const storeMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_snapshots_sent_total",
-    "Snapshots that were delivered whole to followers.",
+    "Snapshots successfully sent to followers.",
     pull(({ counters }) => counters.snapshotsSent),
   ),
   items(
@@ -195,7 +195,7 @@ function awaitedMembers(
 const settingsMetrics: readonly PulledMetric[] = [
   boolean(
     "kvcluster_incompatible",
-    "1 when the program is older than its data: it serves nothing. Upgrade the node.",
+    "1 if this node's version is too old for its data. It rejects all requests until upgraded.",
     ({ phase }) => flag(phase === "incompatible"),
   ),
   items(
@@ -205,13 +205,13 @@ const settingsMetrics: readonly PulledMetric[] = [
   ),
   items(
     "kvcluster_feature_version_supported",
-    "Highest feature version that this node's program supports.",
+    "Highest feature version that this node supports.",
     () => single(FEATURE_VERSION),
   ),
   labelled(
     ["change"],
     items(
-      "kvcluster_awaited_members",
+      "kvcluster_change_pending_members",
       "Members that a change of the feature version or of the encryption key waits for. Only the " +
         "leader reports it.",
       ({ replica }) =>
@@ -228,7 +228,7 @@ const settingsMetrics: readonly PulledMetric[] = [
 const rotationMetrics: readonly PulledMetric[] = [
   items(
     "kvcluster_reencrypted_keys",
-    "Keys whose values the latest rotation has passed. Compare it with kvcluster_keys. Omitted " +
+    "Keys processed by the latest re-encryption. Compare it with kvcluster_keys. Omitted " +
       "before a rotation.",
     ({ replica }) => single(replica?.state.settings.reencryption?.keysDone),
   ),
@@ -237,17 +237,17 @@ const rotationMetrics: readonly PulledMetric[] = [
 const healthMetrics: readonly PulledMetric[] = [
   boolean(
     "kvcluster_ready",
-    "1 when this node serves linearizable reads, as /readyz says.",
+    "1 if this node can serve linearizable reads. Same as /readyz.",
     ({ replica, phase }) => flag(phase === "serving" && replica?.ready === true),
   ),
   boolean(
     "kvcluster_corrupt",
-    "1 when this replica has diverged or its disk is damaged: it serves nothing. Act.",
+    "1 if this node has diverged or its data is corrupt. It rejects all requests.",
     ({ replica, phase }) => flag(phase === "corrupt" || replica?.corrupt === true),
   ),
   items(
     "kvcluster_corruption_checks_undecided_total",
-    "Corruption checks of this leader in which hashes differed and none was proven right. Act.",
+    "Corruption checks in which hashes differed and the leader couldn't find the correct one.",
     pull(({ counters }) => counters.hashChecksUndecided),
   ),
   seconds(
@@ -264,4 +264,49 @@ export const replicaMetrics: readonly PulledMetric[] = [
   ...raftMetrics,
   ...proposalMetrics,
   ...storeMetrics,
+];
+
+// Every node counts the leases of the whole cluster, so never sum these across nodes.
+export const leaseMetrics: readonly PulledMetric[] = [
+  items(
+    "kvcluster_leases",
+    "Active leases in the cluster. Limited by limits.leasesMax.",
+    ({ replica }) => single(replica?.state.leases),
+  ),
+  items(
+    "kvcluster_leases_granted_total",
+    "Leases granted in the whole cluster. Don't sum it across nodes.",
+    ({ replica }) => single(replica?.counters.leases.granted),
+  ),
+  labelled(
+    ["reason"],
+    items(
+      "kvcluster_leases_ended_total",
+      "Leases that expired or were revoked in the whole cluster. Don't sum it across nodes. " +
+        "Expirations mean that clients are failing or that nodes are slow.",
+      ({ replica }) =>
+        replica === null
+          ? []
+          : (["expired", "revoked"] as const).map((reason) => ({
+              labels: { reason },
+              value: replica.counters.leases[reason],
+            })),
+    ),
+  ),
+  items(
+    "kvcluster_lease_renewals_total",
+    "Lease renewals that this node has served as the leader.",
+    ({ replica }) => single(replica?.counters.leases.renewed),
+  ),
+];
+
+export const watchMetrics: readonly PulledMetric[] = [
+  items("kvcluster_watches", "Open watches. Limited by limits.watchesMax.", ({ watches }) =>
+    single(watches.open),
+  ),
+  items(
+    "kvcluster_watch_events_total",
+    "Events sent to watches, counted once for each watch.",
+    ({ watches }) => single(watches.changesSent),
+  ),
 ];

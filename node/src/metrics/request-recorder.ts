@@ -1,6 +1,6 @@
 /**
  * Counts finished HTTP requests by route, method and code. On the hot path: after the first request
- * of a kind, recording one is three look-ups and a few additions.
+ * of a kind, recording one is three lookups and a few additions.
  */
 import type { RequestMetrics } from "../api/http/index.ts";
 import type { MetricDoc, Sample } from "./definition.ts";
@@ -17,7 +17,7 @@ export const requestCountDoc: MetricDoc = {
   type: "counter",
   unit: "items",
   labels: ["method", "route", "code"],
-  meaning: "Finished HTTP requests. code is that of the error table, OK for a success.",
+  help: "Finished HTTP requests. The label code is the error code, or OK.",
 };
 
 export const requestDurationDoc: MetricDoc = {
@@ -25,7 +25,7 @@ export const requestDurationDoc: MetricDoc = {
   type: "histogram",
   unit: "seconds",
   labels: ["method", "route"],
-  meaning: "From the request's headers to the end of its response.",
+  help: "Time from a request's headers to the end of its response.",
 };
 
 const methods: ReadonlySet<string> = new Set([

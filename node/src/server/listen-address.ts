@@ -18,7 +18,7 @@ export function listenAddress(address: string): HostPort {
 const EVERY_ADDRESS = /^\[[0:]+\]:/;
 
 /**
- * `[::]` stands for every address of the machine, of both families. A kernel without IPv6 knows no
+ * `[::]` means every address of the machine, of both families. A kernel without IPv6 knows no
  * such socket: there it is `0.0.0.0`, so that one configuration is right on every machine.
  * @param canListen whether a socket can be bound to this host; tried unless given
  */

@@ -1,7 +1,6 @@
 /**
- * Everything that runs in one node's process, put together: secrets, then disk, then sockets, and
- * the way back in the opposite order. What is wrong with settings or files is found before a port
- * is opened.
+ * The composition root. Opens the secrets, then the data directory, then the listeners, and shuts
+ * them down in reverse order. Invalid settings or files are reported before a port is opened.
  */
 import { join } from "node:path";
 import type { Logger } from "pino";
@@ -42,7 +41,7 @@ export interface NodeProcessSetup {
 export interface NodeProcess {
   /** Where the API listens, `host:port`. */
   readonly httpAddress: string;
-  /** Hands leadership over, finishes what is in flight within bounds, makes all durable. */
+  /** Transfers leadership, waits for requests in flight up to the grace period, and syncs. */
   stop(): Promise<void>;
 }
 
@@ -53,10 +52,10 @@ interface Servers {
   readonly metrics: MetricsServer;
 }
 
-/** Keys of the ring are looked at so often, ms; a rotation waits no longer than this. */
+/** How often the key ring file is checked for changes. */
 const KEY_RING_POLL_MS = 1000;
 
-/** How exactly the history knows when leadership changed. */
+/** Resolution of the recorded leader changes. */
 const HISTORY_TICK_MS = 1000;
 
 /**
@@ -166,7 +165,7 @@ function openDirectory({ config, log }: NodeProcessSetup): DataDir | UnusableDir
   }
 }
 
-/** Serves nothing but the reason. */
+/** Starts a node that rejects every request with the reason why it's halted. */
 async function startHalted(
   setup: NodeProcessSetup,
   { auth, audit }: Pick<Served, "auth" | "audit">,
@@ -183,7 +182,7 @@ async function startHalted(
   return { httpAddress: servers.httpAddress, stop };
 }
 
-/** Answers on all ports for a node that can't be used. */
+/** Listens on all ports for a node that can't serve requests. */
 async function serveReason(
   setup: NodeProcessSetup,
   { auth, audit, node }: Pick<Served, "auth" | "audit"> & { readonly node: HaltedNode },
@@ -210,7 +209,7 @@ async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await metrics.close();
 }
 
-/** While the key service doesn't respond, the ports do, and say so. */
+/** While the key service is unavailable, the ports are open and report that. */
 async function openKeys(
   setup: NodeProcessSetup,
   { directory, ...served }: Pick<Served, "auth" | "audit"> & { readonly directory: DataDir },
@@ -299,7 +298,7 @@ async function startServers(
     port,
     page: metrics,
     health: service.health,
-    onError: (error) => log.error({ err: error }, "the metrics listener could not respond"),
+    onError: (error) => log.error({ err: error }, "metrics request failed"),
   });
   const httpAddress = await api.listen(config.listen.http);
   const etcd = await startEtcdServer({ config, log }, { service, auth, metrics });
@@ -324,7 +323,7 @@ async function startEtcdServer(
     certificate: auth.certificate,
     tlsMode: tls.mode,
   });
-  log.info({ etcd: await server.listen(host, port) }, "serving etcd's API");
+  log.info({ etcd: await server.listen(host, port) }, "serving the etcd API");
   return server;
 }
 
@@ -333,8 +332,8 @@ async function stopAll(parts: Parts & { readonly log: Logger }, servers: Servers
   try {
     await node.drain();
   } catch (error) {
-    // Nobody took the leadership over: the others elect a leader once this one is silent.
-    log.warn({ err: error }, "leadership was not handed over");
+    // The other members elect a leader once this one stops sending heartbeats.
+    log.warn({ err: error }, "couldn't transfer leadership");
   }
   await Promise.all([servers.api.close(), servers.etcd?.close()]);
   await servers.api.setup.service.locks.idle();

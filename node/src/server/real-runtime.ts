@@ -1,6 +1,6 @@
 /**
- * The driver's runtime on a real machine: timers, clocks, chance, and the end of the process. The
- * simulator has its twin; nothing else in the node may read a clock for the driver.
+ * The production `Runtime`: timers, clocks, randomness and fatal errors. The simulator has a fake
+ * one, so the replica must never read a clock in any other way.
  */
 import { performance } from "node:perf_hooks";
 import type { Runtime } from "../replica/index.ts";

@@ -1,9 +1,9 @@
-/** Certificates that clients show instead of a token. */
+/** Server and client certificates on the client ports, including those that replace a token. */
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type SecureContextOptions, type Server, TLSSocket } from "node:tls";
-import { withRules } from "./rules.ts";
+import { secureOptions } from "./options.ts";
 
 interface CaCerts {
   /** Every client needs a certificate, of theirs or of `identityCa`. */
@@ -28,10 +28,10 @@ interface ClientCertificate {
 export function contextOf(certificate: CertificateSource): SecureContextOptions {
   const { cert, key, ca, identityCa } = certificate.current();
   const caCerts = [ca, identityCa].flatMap((one) => one ?? []);
-  return withRules({ cert, key, ...(caCerts.length === 0 ? {} : { ca: caCerts }) });
+  return secureOptions({ cert, key, ...(caCerts.length === 0 ? {} : { ca: caCerts }) });
 }
 
-/** To look at one takes longer than many calls, and a connection keeps its own. */
+/** Inspecting a certificate costs more than many requests, so the result is cached. */
 const known = new WeakMap<Socket, ClientCertificate | null>();
 
 function readCaCerts(text = ""): readonly X509Certificate[] {
@@ -41,7 +41,7 @@ function readCaCerts(text = ""): readonly X509Certificate[] {
     .map((part) => new X509Certificate(part));
 }
 
-/** Where other CAs let clients connect, too, theirs must not stand for a token. */
+/** A certificate from `clientCa` only allows a connection. It must not replace a token. */
 function isIdentity(socket: TLSSocket, { ca, identityCa }: CaCerts): boolean {
   if (!socket.authorized || identityCa === undefined) return false;
   return ca === undefined || isSignedBy(socket, readCaCerts(identityCa));
@@ -103,7 +103,7 @@ function readCertificate(socket: unknown, caCerts: CaCerts): ClientCertificate |
   return { commonName: name, notBeforeMs: Date.parse(from), notAfterMs: Date.parse(to) };
 }
 
-/** null: the client has shown none that stands for a token. */
+/** Returns null if the client presented no certificate that replaces a token. */
 export function certificateOf(
   socket: Socket | undefined,
   source: CertificateSource | null,

@@ -1,4 +1,4 @@
-/** Exports of what all ports with TLS share. */
+/** TLS code that the client ports and the peer port share. */
 
 export {
   type CertificateSource,
@@ -6,6 +6,6 @@ export {
   contextOf,
   followCertificate,
 } from "./client-certificate.ts";
+export { type Certificate, describeCertificateError, secureOptions } from "./options.ts";
 export { type PeerName, readPeerName, showPeerName } from "./peer-name.ts";
-export { awaitFirstByte, takePlainToo } from "./plain-too.ts";
-export { type Certificate, describeFault, withRules } from "./rules.ts";
+export { acceptPlaintext, awaitFirstByte } from "./plaintext.ts";

@@ -1,4 +1,4 @@
-/** Whom a certificate between nodes is for. It says so in one URI, kvcluster://CLUSTER/MEMBER. */
+/** The identity in a peer certificate: the URI SAN kvcluster://CLUSTER/MEMBER. */
 
 export interface PeerName {
   readonly cluster: string;

@@ -1,5 +1,5 @@
 import type { MemberHistory } from "@kvcluster/protocol";
-import { MetricHistory } from "../../src/metrics/metric-ring.ts";
+import { MetricHistory } from "../../src/metrics/history.ts";
 
 /** Of a node that has just begun. */
 export function noHistory(everyMs: number, sinceMs: number): MemberHistory {

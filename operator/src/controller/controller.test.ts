@@ -29,7 +29,7 @@ const fine: ReconcileResult = {
 };
 const failure = { attempted: "apply Service store", code: "forbidden", message: "no", cause: null };
 
-/** A controller whose passes a test answers, and what it logged. */
+/** A controller whose reconcile results the test controls, and what it logged. */
 function start(respond: (key: ClusterKey) => Promise<ReconcileResult>, workers = 2) {
   const clock = new ManualClock();
   const queue = new WorkQueue({ clock, random: () => 1 });
@@ -76,7 +76,7 @@ test("a cluster is looked at when it changes and again after the resync time", a
   await ended;
 });
 
-test("a plan may ask for an earlier look, and a cluster that is gone gets none", async () => {
+test("a plan may ask for an earlier requeue, and a cluster that is gone gets none", async () => {
   const results: ReconcileResult[] = [{ ...fine, requeueAfterMs: 1_000 }, { type: "gone" }];
   const { controller, passes, clock, metrics, stop, ended } = start(
     async () => results.shift() ?? assert.fail("one pass too many"),
@@ -95,7 +95,7 @@ test("a plan may ask for an earlier look, and a cluster that is gone gets none",
   await ended;
 });
 
-test("that a cluster is gone is told once, though each child asks for a pass", async () => {
+test("a deleted cluster is logged once, though each child triggers a reconcile", async () => {
   const results: ReconcileResult[] = [fine, { type: "gone" }, { type: "gone" }];
   const { controller, passes, lines, stop, ended } = start(
     async () => results.shift() ?? assert.fail("one pass too many"),
@@ -110,7 +110,7 @@ test("that a cluster is gone is told once, though each child asks for a pass", a
   await ended;
 });
 
-test("failures come back with backoff, no later than the resync, and are told", async () => {
+test("failures come back with backoff, no later than the resync, and are reported", async () => {
   const { controller, passes, clock, lines, metrics, stop, ended } = start(async () => ({
     ...fine,
     failures: [failure],
@@ -163,7 +163,7 @@ test("a pass that throws is logged, counted and tried again", async () => {
   clock.advance(5);
   await settle();
   assert.equal(passes.length, 2);
-  assert.match(lines.join("\n"), /error the pass could not be made/);
+  assert.match(lines.join("\n"), /error reconcile failed/);
   assert.match(await metrics.render(), /reconciles_total\{result="error"\} 2/);
   stop.abort();
   await ended;

@@ -1,6 +1,6 @@
 /**
- * The loop: keys from the watches, workers that reconcile them, and when each comes back. Every
- * cluster is looked at again after `resyncMs`, because its nodes announce no change.
+ * The control loop: workers take keys from the queue, reconcile them and requeue them. Every
+ * cluster is requeued after at most `resyncMs`, because changes in its nodes cause no watch event.
  */
 import type { KubeClock } from "../kube/index.ts";
 import type { ClusterKey, Failure, ReconcileResult } from "../reconcile/index.ts";
@@ -28,19 +28,19 @@ export interface ControllerParts {
 
 export class Controller {
   readonly #parts: ControllerParts;
-  /** Clusters that were there at their last pass: each is told once when it is gone. */
+  /** Clusters that existed at their last reconcile, so that a deletion is logged only once. */
   readonly #present = new Set<string>();
 
   constructor(parts: ControllerParts) {
     this.#parts = parts;
   }
 
-  /** Something of this cluster has changed. Only notes the key. */
+  /** Queues a cluster after a change to it or to one of its children. */
   add(key: ClusterKey): void {
     this.#parts.queue.add(textOf(key));
   }
 
-  /** Works until `signal` aborts; passes under way end first. */
+  /** Runs the workers until `signal` aborts, then waits for running reconciles. */
   async run(signal: AbortSignal): Promise<void> {
     const { queue, workers } = this.#parts;
     const stop = (): void => queue.shutDown();
@@ -56,28 +56,27 @@ export class Controller {
       const text = await queue.take();
       if (text === null) return;
       try {
-        await this.#pass(keyOf(text));
+        await this.#reconcile(keyOf(text));
       } finally {
         queue.done(text);
       }
     }
   }
 
-  async #pass(key: ClusterKey): Promise<void> {
+  async #reconcile(key: ClusterKey): Promise<void> {
     const { reconcile, clock, metrics, log } = this.#parts;
     const startedAt = clock.monotonic();
     const took = (): number => clock.monotonic() - startedAt;
     try {
       const result = await reconcile(key);
       if (result.type === "gone") this.#forget(key, took());
-      else this.#settle(key, result, took());
+      else this.#handleResult(key, result, took());
     } catch (error) {
-      // What a pass does not turn into a failure itself: the resource could not be read, or a
-      // defect. Either is tried again, and told by log and metrics.
-      metrics.notePass("error", took());
+      // The resource couldn't be read, or there is a bug. Report it and retry.
+      metrics.noteReconcile("error", took());
       metrics.noteFailure(codeOf(error));
       metrics.noteAttempt(key, null);
-      log.error({ ...key, err: error, code: codeOf(error) }, "the pass could not be made");
+      log.error({ ...key, err: error, code: codeOf(error) }, "reconcile failed");
       this.#retry(key);
     }
   }
@@ -85,15 +84,15 @@ export class Controller {
   #forget(key: ClusterKey, tookMs: number): void {
     const { queue, metrics, log } = this.#parts;
     queue.forget(textOf(key));
-    metrics.notePass("gone", tookMs);
+    metrics.noteReconcile("gone", tookMs);
     metrics.forgetCluster(key);
-    // Each child that goes with it asks for another pass.
+    // The deletion of each child triggers another reconcile.
     if (this.#present.delete(textOf(key))) {
       log.info({ ...key }, "the KVCluster is gone, or another operator manages it");
     }
   }
 
-  #settle(
+  #handleResult(
     key: ClusterKey,
     result: Extract<ReconcileResult, { readonly type: "reconciled" }>,
     tookMs: number,
@@ -102,10 +101,10 @@ export class Controller {
     const { done, failures, status, requeueAfterMs, retryAfterMs } = result;
     this.#present.add(textOf(key));
     const hasFailed = failures.length > 0;
-    metrics.notePass(hasFailed ? "failed" : "ok", tookMs);
+    metrics.noteReconcile(hasFailed ? "failed" : "ok", tookMs);
     metrics.noteActions(done.length);
     metrics.noteCluster(key, status, hasFailed ? null : clock.now());
-    for (const failure of failures) this.#tell(key, failure);
+    for (const failure of failures) this.#reportFailure(key, failure);
     const fields = { ...key, done, tookMs: Math.round(tookMs) };
     if (done.length > 0) log.info(fields, done.join("; "));
     else log.debug(fields, "nothing to do");
@@ -118,16 +117,16 @@ export class Controller {
     queue.addAfter(textOf(key), Math.min(laterMs, resyncMs));
   }
 
-  #tell(key: ClusterKey, { attempted, code, message, cause }: Failure): void {
+  #reportFailure(key: ClusterKey, { attempted, code, message, cause }: Failure): void {
     const { metrics, log } = this.#parts;
     metrics.noteFailure(code);
     const fields = { ...key, code, attempted };
-    // A code of ours or of a node says it all; without one it is a defect, and the stack matters.
+    // An error without a known code is a bug, so log its stack.
     if (code === "internal") log.error({ ...fields, err: cause }, `could not ${attempted}`);
     else log.warn({ ...fields, reason: message }, `could not ${attempted}`);
   }
 
-  /** With backoff, but no later than everything is looked at again. */
+  /** Requeues with backoff, but no later than the next resync. */
   #retry(key: ClusterKey): void {
     const { queue, metrics, resyncMs } = this.#parts;
     metrics.noteRetry();

@@ -3,10 +3,10 @@ import { after, test } from "node:test";
 import { type HealthCheckResult, HealthServer } from "./health-server.ts";
 
 const checks: Record<"live" | "ready" | "started", HealthCheckResult[]> = {
-  live: [{ name: "workers", fault: null }],
+  live: [{ name: "workers", error: null }],
   ready: [
-    { name: "synced", fault: null },
-    { name: "contact", fault: "300 s without a word" },
+    { name: "synced", error: null },
+    { name: "contact", error: "300 s without a word" },
   ],
   started: [],
 };

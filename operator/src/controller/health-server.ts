@@ -4,12 +4,12 @@ import type { AddressInfo } from "node:net";
 
 export interface HealthCheckResult {
   readonly name: string;
-  /** null: fine; else what is wrong. */
-  readonly fault: string | null;
+  /** Null if the check passed. */
+  readonly error: string | null;
 }
 
 export interface HealthSources {
-  /** What only a restart would heal. */
+  /** Checks that fail only if a restart is needed. */
   readonly live: () => readonly HealthCheckResult[];
   /** Whether this process knows the API server's present state; a standby does, too. */
   readonly ready: () => readonly HealthCheckResult[];
@@ -32,7 +32,7 @@ export class HealthServer {
       { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
       (request, response) => {
         this.#respond(request.method ?? "", request.url ?? "", response).catch((error: unknown) => {
-          // A metric that cannot be worked out: the scraper is told, and its target is down.
+          // Collecting a metric failed. The scrape fails, which marks the target as down.
           response.destroy(error instanceof Error ? error : new Error(String(error)));
         });
       },
@@ -75,7 +75,7 @@ export class HealthServer {
       case "/metrics":
         return { status: 200, body: await metrics(), type: metricsType };
       default:
-        return plain(404, "there are /livez /readyz /startupz /metrics");
+        return plain(404, "not found; try /livez, /readyz, /startupz or /metrics");
     }
   }
 }
@@ -95,9 +95,9 @@ function plain(status: number, text: string): Page {
 }
 
 function toPage(checks: readonly HealthCheckResult[]): Page {
-  const isFine = checks.every(({ fault }) => fault === null);
-  const lines = checks.map(({ name, fault }) =>
-    fault === null ? `ok ${name}` : `failed ${name}: ${fault}`,
+  const isFine = checks.every(({ error }) => error === null);
+  const lines = checks.map(({ name, error }) =>
+    error === null ? `ok ${name}` : `failed ${name}: ${error}`,
   );
   return plain(isFine ? 200 : 503, lines.join("\n"));
 }

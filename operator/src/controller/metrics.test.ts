@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { metricTable } from "./metric-table.ts";
-import { OperatorMetrics } from "./metrics.ts";
+import { metricTable, OperatorMetrics } from "./metrics.ts";
 
 function make(): OperatorMetrics {
   return new OperatorMetrics("1.2.3", {

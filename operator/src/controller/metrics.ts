@@ -1,10 +1,118 @@
-/** What the operator counts, as Prometheus reads it. The only file that knows prom-client. */
+/** The operator's Prometheus metrics. `docs/reference/operator.md` is generated from them. */
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
 import { conditionTypes, type KVClusterStatus } from "../model/index.ts";
 import type { ClusterKey } from "../reconcile/index.ts";
-import { type MetricKey, metricTable } from "./metric-table.ts";
 
-/** What is asked when somebody scrapes. */
+export interface OperatorMetricDoc {
+  readonly name: string;
+  readonly type: "counter" | "gauge" | "histogram";
+  readonly labels: readonly string[];
+  readonly help: string;
+}
+
+function gauge(name: string, labels: readonly string[], help: string): OperatorMetricDoc {
+  return {
+    name: `kvcluster_operator_${name}`,
+    type: "gauge",
+    labels,
+    help,
+  };
+}
+
+function counter(name: string, labels: readonly string[], help: string): OperatorMetricDoc {
+  return {
+    ...gauge(name, labels, help),
+    type: "counter",
+  };
+}
+
+function histogram(name: string, labels: readonly string[], help: string): OperatorMetricDoc {
+  return {
+    ...gauge(name, labels, help),
+    type: "histogram",
+  };
+}
+
+const cluster = ["cluster_namespace", "cluster"];
+
+type MetricTable = Readonly<Record<MetricKey, OperatorMetricDoc>>;
+type MetricKey =
+  | "build"
+  | "leader"
+  | "reconciles"
+  | "reconcileSeconds"
+  | "failures"
+  | "actions"
+  | "queueDepth"
+  | "queueInProgress"
+  | "queueLongest"
+  | "queueRetries"
+  | "condition"
+  | "lastSuccess"
+  | "kubeRequests"
+  | "kubeRequestSeconds"
+  | "watchOpen"
+  | "watchContact"
+  | "watchObjects"
+  | "relists"
+  | "watchFailures";
+
+export const metricTable: MetricTable = {
+  build: gauge("build_info", ["version"], "1, with the operator's version"),
+  leader: gauge("leader", [], "1 if this process holds the Lease"),
+  reconciles: counter(
+    "reconciles_total",
+    ["result"],
+    "Reconciles by result: `ok`, `failed` (an action failed and will be retried), `gone` (the " +
+      "KVCluster was deleted), `error` (it couldn't be read, or a bug)",
+  ),
+  reconcileSeconds: histogram("reconcile_duration_seconds", [], "Duration of reconciles"),
+  failures: counter("failures_total", ["code"], "Failed actions, by error code"),
+  actions: counter(
+    "actions_total",
+    [],
+    "Executed actions: changes to Kubernetes objects and to clusters",
+  ),
+  queueDepth: gauge("queue_depth", [], "KVClusters that wait for a worker"),
+  queueInProgress: gauge("queue_in_progress", [], "KVClusters that are being reconciled"),
+  queueLongest: gauge("queue_longest_running_seconds", [], "Age of the oldest running reconcile"),
+  queueRetries: counter("queue_retries_total", [], "Reconciles that were requeued with backoff"),
+  condition: gauge(
+    "cluster_condition",
+    [...cluster, "condition"],
+    "Each condition of the KVCluster: 1 True, 0 False, -1 Unknown",
+  ),
+  lastSuccess: gauge(
+    "cluster_last_success_timestamp_seconds",
+    cluster,
+    "Time of the KVCluster's last successful reconcile; 0 if this process has had none",
+  ),
+  kubeRequests: counter(
+    "kube_requests_total",
+    ["method", "resource", "status"],
+    "Requests to the API server; status 0: no response",
+  ),
+  kubeRequestSeconds: histogram(
+    "kube_request_duration_seconds",
+    ["method"],
+    "Duration of requests to the API server",
+  ),
+  watchOpen: gauge("watch_open", ["kind"], "Watches that are open"),
+  watchContact: gauge(
+    "watch_contact_age_seconds",
+    ["kind"],
+    "Time since the watch last received data. Above 300, the operator isn't ready",
+  ),
+  watchObjects: gauge("watch_objects", ["kind"], "Objects in the cache"),
+  relists: counter(
+    "relists_total",
+    ["kind", "reason"],
+    "Full lists by reason: `start`, `gone` (the resource version expired), `periodic`",
+  ),
+  watchFailures: counter("watch_failures_total", ["kind"], "Lists and watches that failed"),
+};
+
+/** Read at each scrape. */
 export interface MetricSources {
   readonly queue: () => {
     readonly depth: number;
@@ -26,9 +134,9 @@ export interface KubeResponse {
   readonly durationMs: number;
 }
 
-export type PassResult = "ok" | "failed" | "gone" | "error";
+type ReconcileOutcome = "ok" | "failed" | "gone" | "error";
 
-/** From a cached look to a pass that waits for several slow nodes. */
+/** Buckets, from a reconcile on cached data to one that waits for several slow nodes. */
 const SECONDS = [0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 const conditionValue = { True: 1, False: 0, Unknown: -1 } as const;
 
@@ -69,7 +177,7 @@ export class OperatorMetrics {
     this.#gauge("leader").set(isLeader ? 1 : 0);
   }
 
-  notePass(result: PassResult, durationMs: number): void {
+  noteReconcile(result: ReconcileOutcome, durationMs: number): void {
     this.#counter("reconciles").inc({ result });
     this.#histograms.get("reconcileSeconds")?.observe(durationMs / 1_000);
   }
@@ -86,7 +194,7 @@ export class OperatorMetrics {
     this.#counter("queueRetries").inc();
   }
 
-  /** @param succeededAt ms since the epoch, or null when the pass failed */
+  /** @param succeededAt ms since the epoch, or null if the reconcile failed */
   noteCluster(key: ClusterKey, status: KVClusterStatus, succeededAt: number | null): void {
     const labels = labelsOf(key);
     for (const { type, status: value } of status.conditions ?? []) {
@@ -95,7 +203,7 @@ export class OperatorMetrics {
     this.noteAttempt(key, succeededAt);
   }
 
-  /** A cluster of which nothing more is known than whether the pass succeeded. */
+  /** Records only whether the cluster's reconcile succeeded. */
   noteAttempt(key: ClusterKey, succeededAt: number | null): void {
     const gauge = this.#gauge("lastSuccess");
     if (succeededAt === null) gauge.inc(labelsOf(key), 0);
@@ -128,20 +236,20 @@ export class OperatorMetrics {
   }
 
   #create(key: MetricKey): void {
-    const { name, type, labels, meaning } = metricTable[key];
-    const options = { name, help: meaning, labelNames: [...labels], registers: [this.registry] };
+    const { name, type, labels, help } = metricTable[key];
+    const options = { name, help, labelNames: [...labels], registers: [this.registry] };
     if (type === "counter") this.#counters.set(key, new Counter(options));
     else if (type === "gauge") this.#gauges.set(key, new Gauge(options));
     else this.#histograms.set(key, new Histogram({ ...options, buckets: SECONDS }));
   }
 
-  /** A gauge that is worked out when somebody scrapes. */
+  /** Defines a gauge that is computed at each scrape. */
   #collect(key: MetricKey, collect: (gauge: Gauge) => void): void {
-    const { name, labels, meaning } = metricTable[key];
+    const { name, labels, help } = metricTable[key];
     this.registry.removeSingleMetric(name);
     const gauge: Gauge = new Gauge({
       name,
-      help: meaning,
+      help,
       labelNames: [...labels],
       registers: [this.registry],
       collect: () => collect(gauge),

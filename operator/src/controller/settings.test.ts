@@ -33,7 +33,7 @@ test("flags win over the environment", () => {
   assert.equal(settings.leaderElection, false);
 });
 
-test("every setting at fault is named, with what would be right", () => {
+test("the error names every invalid setting, and what was expected", () => {
   const wrong = {
     ...env,
     HTTP_PORT: "80800",
@@ -44,7 +44,7 @@ test("every setting at fault is named, with what would be right", () => {
   const rejected = (error: unknown): boolean => {
     assert.ok(error instanceof SettingsError);
     for (const name of ["HTTP_PORT", "WORKERS", "OPERATOR_LABELS", "LOG_LEVEL"]) {
-      assert.match(error.message, new RegExp(`${name} .*wanted: `));
+      assert.match(error.message, new RegExp(`${name} .*, expected `));
     }
     return true;
   };
@@ -58,6 +58,21 @@ test("what must be given is asked for, and unknown flags are rejected", () => {
   );
   assert.throws(() => readSettings({ argv: ["--replicas=3"], env }), /--replicas/);
   assert.throws(() => readSettings({ argv: ["serve"], env }), SettingsError);
+});
+
+test("a value is never rounded or converted to another type", () => {
+  const invalid = [
+    ...["", "1.5", "0x10", "1e1", " 4", "true"].map((value) => `--http-port=${value}`),
+    ...["1", "TRUE", ""].map((value) => `--leader-election=${value}`),
+    ...["a b", "a,B", "a-"].map((value) => `--watch-namespaces=${value}`),
+    ...["a=b=c", "=b", "a=b,c"].map((value) => `--operator-labels=${value}`),
+  ];
+  for (const flag of invalid) {
+    assert.throws(() => readSettings({ argv: [flag], env }), SettingsError, flag);
+  }
+  const argv = ["--watch-namespaces=1", "--operator-class=true"];
+  const { watchNamespaces, operatorClass } = readSettings({ argv, env });
+  assert.deepEqual([watchNamespaces, operatorClass], [["1"], "true"]);
 });
 
 test("labels are read as pairs", () => {

@@ -110,7 +110,7 @@ test("a queue that was shut down hands out nothing and leaves no timer", async (
   assert.deepEqual([queue.depth, clock.waiting.length], [0, 0]);
 });
 
-test("how long the longest work lasts is told", async () => {
+test("the queue reports its longest running work", async () => {
   const { queue, clock } = make();
   queue.add("a");
   await queue.take();

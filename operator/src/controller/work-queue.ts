@@ -1,11 +1,40 @@
 /**
  * Keys to work on, with the semantics of client-go's workqueue: a key is queued at most once, never
- * handed to two workers, and queued again when it was added while somebody worked on it. Failed
- * keys come back with exponential backoff, and all failures together no faster than a token bucket
- * lets.
+ * handed to two workers, and queued again if it was added while a worker processed it. Failed
+ * keys are retried with exponential backoff, and a token bucket limits the rate of all retries.
  */
 import type { KubeClock } from "../kube/index.ts";
-import { TokenBucket, type TokenBucketSettings } from "./token-bucket.ts";
+
+// The rate limit of retries, like `rate.Limiter` in client-go.
+interface TokenBucketSettings {
+  readonly perSecond: number;
+  readonly burst: number;
+}
+
+class TokenBucket {
+  readonly #settings: TokenBucketSettings;
+  readonly #monotonic: () => number;
+  /** Negative: promised to those who wait already. */
+  #tokens: number;
+  #filledAt: number;
+
+  constructor(settings: TokenBucketSettings, monotonic: () => number) {
+    this.#settings = settings;
+    this.#monotonic = monotonic;
+    this.#tokens = settings.burst;
+    this.#filledAt = monotonic();
+  }
+
+  /** Takes a token, perhaps one of the future. @returns ms until it is there */
+  reserve(): number {
+    const { perSecond, burst } = this.#settings;
+    const now = this.#monotonic();
+    const gained = ((now - this.#filledAt) / 1_000) * perSecond;
+    this.#tokens = Math.min(burst, this.#tokens + gained) - 1;
+    this.#filledAt = now;
+    return this.#tokens >= 0 ? 0 : (-this.#tokens / perSecond) * 1_000;
+  }
+}
 
 export interface WorkQueueSettings {
   readonly backoffBaseMs: number;
@@ -37,9 +66,9 @@ export class WorkQueue {
   readonly #random: () => number;
   readonly #settings: WorkQueueSettings;
   readonly #bucket: TokenBucket;
-  /** Wanted: queued, or to be queued when the worker that has it is done. */
+  /** The dirty set: keys that are queued, or will be when their worker is done. */
   readonly #dirty = new Set<string>();
-  /** In a worker's hands, since when. */
+  /** Keys that are being processed, with their start times. */
   readonly #processing = new Map<string, number>();
   readonly #queue: string[] = [];
   readonly #waiting = new Map<string, Waiting>();
@@ -78,7 +107,7 @@ export class WorkQueue {
     this.#handOut();
   }
 
-  /** Adds the key later; of several times the earliest counts, and taking the key ends the wait. */
+  /** Adds the key after a delay. The earliest delay wins, and taking the key cancels it. */
   addAfter(key: string, ms: number): void {
     if (this.#isShutDown) return;
     if (ms <= 0) {
@@ -122,7 +151,7 @@ export class WorkQueue {
     });
   }
 
-  /** Must follow every `take` of a key, whatever came of the work. */
+  /** Must follow every `take` of a key, whether or not the work succeeded. */
   done(key: string): void {
     this.#processing.delete(key);
     if (!this.#dirty.has(key) || this.#isShutDown) return;
@@ -130,7 +159,7 @@ export class WorkQueue {
     this.#handOut();
   }
 
-  /** Nothing is handed out any more; workers end as they come for more. */
+  /** Stops handing out keys. Workers exit at their next `take`. */
   shutDown(): void {
     this.#isShutDown = true;
     for (const { cancel } of this.#waiting.values()) cancel();

@@ -135,10 +135,10 @@ test(
     };
     await expects(/drain: 200 .*"leader":null/);
     await node.kill();
-    await expects(/not asked to hand over: connect ECONNREFUSED/);
+    await expects(/couldn't drain the node: connect ECONNREFUSED/);
     const silent = createServer(() => {}).listen(Number(new URL(node.clientAddress).port));
     await once(silent, "listening");
-    const timedOut = await expects(/not asked to hand over: .*timeout/);
+    const timedOut = await expects(/couldn't drain the node: .*timeout/);
     silent.close();
     assert.doesNotMatch(timedOut.said, /gave up/, "the hook ran into its own time limit");
     const secret = "short but secret";

@@ -85,7 +85,7 @@ test(
     writeSecretly(node.keyRing, { ...rotated, keys: { "key-2": rotated.keys["key-2"] } });
     node.start();
     assert.deepEqual(await node.ends(), CONFIGURATION_REJECTED, node.logTail());
-    assert.match(node.log(), /lacks key key-1, which data here may be sealed with/);
+    assert.match(node.log(), /lacks key key-1, which the data may be encrypted with/);
     writeSecretly(node.keyRing, rotated);
     node.start();
     await cluster.isReady(node);

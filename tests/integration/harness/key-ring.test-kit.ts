@@ -37,7 +37,7 @@ export async function keyIdIn(metric: string, node: TestNode): Promise<string | 
 
 export async function sealWith(cluster: TestCluster, key: string): Promise<void> {
   await eventually(`every node seals with ${key}`, async () => {
-    const used = cluster.nodes.map((node) => keyIdIn("kvcluster_sealing_key_info", node));
+    const used = cluster.nodes.map((node) => keyIdIn("kvcluster_encryption_key_info", node));
     return (await Promise.all(used)).every((id) => id === key);
   });
 }

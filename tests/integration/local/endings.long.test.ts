@@ -45,7 +45,7 @@ test("a node that can't be started again for a while doesn't end the launcher", 
   renameSync(log, `${log}.before`);
   mkdirSync(log);
   process.kill(local.pidOf("node-1"), "SIGKILL");
-  await local.shows(/node-1 can't be started \(EISDIR.*\); starting it again/);
+  await local.shows(/node-1 can't be started \(EISDIR.*\); restarting it/);
   rmdirSync(log);
   await local.shows(/node-1 is back/);
   assert.equal(await local.interrupt(), 0, local.output);

@@ -115,7 +115,7 @@ async function surviveKills(local: LocalRun): Promise<void> {
       // A write under way at that moment may be unknown; one that was rejected may not be lost.
       assert.ok([200, 201, 503, 504].includes(response.status), response.body);
     }
-    await local.shows(new RegExp(`${name} died \\(signal SIGKILL\\); starting it again`), from);
+    await local.shows(new RegExp(`${name} died \\(signal SIGKILL\\); restarting it`), from);
     await eventually(`${name} is back`, async () => {
       const { body } = await send(local, ["GET", "/balancer/status"]);
       return JSON.parse(body).nodes.every(({ health }: { health: string }) => health === "ready");
@@ -153,7 +153,7 @@ test("a newcomer's first hour", async (t) => {
   const again = run(env);
   await t.test("started again it finds its data", async () => {
     await again.isUp();
-    assert.doesNotMatch(again.output, /Making a new cluster/);
+    assert.doesNotMatch(again.output, /Bootstrapping a new cluster/);
     assert.equal((await send(again, ["GET", "/v1/kv/app/one"])).body, "2");
     for (const id of [1, 2, 3]) {
       assert.equal((await send(again, ["GET", `/v1/kv/kill/node-${id}`])).body, "after");
@@ -172,9 +172,9 @@ test("a newcomer's first hour", async (t) => {
     await third.isUp();
     assert.match(
       third.output,
-      /node-1 still runs from an earlier start \(process \d+\); stopping it/,
+      /node-1 is still running from an earlier start \(process \d+\); stopping it/,
     );
-    assert.match(third.output, /node-2 is empty although it is member \d+: removing that member/);
+    assert.match(third.output, /node-2 \(member \d+\) has lost its data: removing the member/);
     assert.match(third.output, /node-2 joined as member \d+/);
     const hashes = await kv(["hash", "--json"], {
       env: {

@@ -113,7 +113,7 @@ test("a restored node rejects another key ring, and then accepts its own", async
   assert.equal(code, 0, stderr);
   const ring = join(restored, "secrets/key-ring.json");
   writeFileSync(ring, generateKeyRing());
-  assert.match(await rejection({ ...env, KV_DATA: restored }), /the data here is sealed with ring/);
+  assert.match(await rejection({ ...env, KV_DATA: restored }), /the data is encrypted with ring/);
   cpSync(join(old, "secrets/key-ring.json"), ring);
   await run({ ...env, KV_DATA: restored }).isUp();
 });

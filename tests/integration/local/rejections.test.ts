@@ -33,7 +33,7 @@ test("a port in use is named with its purpose and the variable that moves it", a
   const server = await listen(taken);
   try {
     const output = await rejectedWith({ ...ports, KV_DATA: join(makeDirectory(), "data") });
-    const message = `port ${taken}, the peer port of node-2, is in use; PEER_PORT_BASE moves it`;
+    const message = `port ${taken}, the peer port of node-2, is in use; set PEER_PORT_BASE to`;
     assert.ok(output.includes(message), output);
   } finally {
     await closeServer(server);
@@ -84,10 +84,7 @@ test("a damaged record, one of a newer version and a missing secret are each nam
     /cluster.json cannot be read: it is not JSON/,
   );
   write(JSON.stringify({ ...record, version: 2 }));
-  assert.match(
-    await rejectedWith({ KV_DATA: directory }),
-    /its version is 2, this program reads 1/,
-  );
+  assert.match(await rejectedWith({ KV_DATA: directory }), /unsupported version 2 \(expected 1\)/);
   write(JSON.stringify(record));
   const output = await rejectedWith({ KV_DATA: directory });
   assert.match(
@@ -144,12 +141,12 @@ test("a start that was cut short before its record is finished by the next", asy
   writeFileSync(join(directory, "secrets/jwt-secret"), secret, { mode: 0o600 });
   const started = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1" });
   await started.isUp();
-  assert.match(started.output, /was begun by an earlier start that did not end; finishing it/);
+  assert.match(started.output, /was partly initialized by an interrupted start; finishing it/);
   assert.equal(readFileSync(join(directory, "secrets/jwt-secret"), "utf8"), secret);
 
   const second = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1" });
   assert.equal(await second.ended(), 1);
-  const holder = `a local cluster already runs on ${directory} (process ${started.child.pid}`;
+  const holder = `a local cluster is already running in ${directory} (process ${started.child.pid}`;
   assert.ok(second.output.includes(holder), second.output);
   assert.equal(started.hasEnded, false, "the first goes on");
 
@@ -170,8 +167,8 @@ test("a node that does not start is reported with the end of its log", async () 
   const ring = join(KV_DATA, "secrets/key-ring.json");
   writeFileSync(ring, "{}", { mode: 0o600 });
   const output = await rejectedWith({ ...ports, KV_DATA });
-  assert.match(output, /node-1 did not start \(it ended with exit code 2\)/);
-  assert.match(output, /the end of .*node-1.log:\n[\s\S]*key-ring.json/);
+  assert.match(output, /node-1 did not start \(exit code 2\)/);
+  assert.match(output, /last lines of .*node-1.log:\n[\s\S]*key-ring.json/);
 });
 
 test("other peer ports than the members know each other by are rejected", async () => {

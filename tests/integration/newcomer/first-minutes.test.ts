@@ -57,7 +57,7 @@ test("Ctrl-C stops everything; the second start is quick and finds the data", as
   const startedMs = performance.now();
   await user.makeRun();
   t.diagnostic(`second make run: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-  assert.doesNotMatch(user.output, /Installing dependencies|Making a new cluster/);
+  assert.doesNotMatch(user.output, /Installing dependencies|Bootstrapping a new cluster/);
   const kept = `curl "${user.balancer}/v1/kv/kept" -H "Authorization: Bearer $KV_TOKEN"`;
   assert.equal((await user.curl(kept)).body, "before");
   await user.interrupt();

@@ -95,7 +95,7 @@ function healthyPod(pod: string, voters: number): Record<string, string> {
     [of("kvcluster_proposals_failed_total", pod)]: steady(0),
     [of("kvcluster_keyring_stale", pod)]: steady(0),
     [of("kvcluster_keyring_active_key_info", pod, { key_id: "k1" })]: steady(1),
-    [of("kvcluster_values_rejected_total", pod)]: steady(0),
+    [of("kvcluster_decryption_failures_total", pod)]: steady(0),
     [of("kvcluster_auth_files_stale", pod, { source: "policies" })]: steady(0),
     [of("kvcluster_audit_failing", pod)]: steady(0),
     [of("kvcluster_audit_entries_lost_total", pod)]: steady(0),
@@ -277,7 +277,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     alert: "KVClusterValuesUnreadable",
-    ill: { [of("kvcluster_values_rejected_total", "store-1")]: "0x3 1x57" },
+    ill: { [of("kvcluster_decryption_failures_total", "store-1")]: "0x3 1x57" },
     quietAt: 2,
     firesAt: 6,
   },

@@ -89,7 +89,7 @@ async function areEncryptedAnew(store: Store): Promise<void> {
   await becomes(
     "no node needs the former key",
     async () => {
-      const sealing = await ask('kvcluster_sealing_key_info{key_id="key-new"}');
+      const sealing = await ask('kvcluster_encryption_key_info{key_id="key-new"}');
       const needed = await ask("kvcluster_keyring_older_keys_needed");
       const isDone = [...sealing.map((one) => one === 1), ...needed.map((one) => one === 0)];
       return isDone.every(Boolean) || new NotYet(`${sealing}, older keys needed: ${needed}`);

@@ -5,11 +5,11 @@ import { createServer as createTlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../../config/index.ts";
 import type { ClientCertificate, TaskQueue } from "../../service/index.ts";
 import {
+  acceptPlaintext,
   type CertificateSource,
   certificateOf,
   contextOf,
   followCertificate,
-  takePlainToo,
 } from "../../tls/index.ts";
 import { Connection, FrameQueue, type ServerStream, type StreamListener } from "./http2/index.ts";
 
@@ -54,7 +54,7 @@ function createSecureServer(setup: ListenerSetup, certificate: CertificateSource
   });
   server.on("tlsClientError", (_, socket) => socket.destroy());
   followCertificate(server, certificate, headersMs);
-  if (setup.tlsMode === "accepted") takePlainToo(server, headersMs);
+  if (setup.tlsMode === "accepted") acceptPlaintext(server, headersMs);
   return server;
 }
 

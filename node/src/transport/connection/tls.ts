@@ -14,11 +14,11 @@ import {
 } from "node:tls";
 import {
   awaitFirstByte,
-  describeFault,
+  describeCertificateError,
   type PeerName,
   readPeerName,
+  secureOptions,
   showPeerName,
-  withRules,
 } from "../../tls/index.ts";
 import type { CertificateSource, HostPort, PeerCertificate, TransportOptions } from "../options.ts";
 import type { RejectionReason } from "./handshake.ts";
@@ -55,7 +55,7 @@ export function bindingOf(socket: TLSSocket): Uint8Array {
 
 function rulesOf({ cert, key, ca }: PeerCertificate): SecureContextOptions {
   return {
-    ...withRules({ cert, key, ca }),
+    ...secureOptions({ cert, key, ca }),
     minVersion: "TLSv1.3",
   };
 }
@@ -86,7 +86,7 @@ export function tlsRejection(error: Error | null): Rejection {
   // The network's, such as ETIMEDOUT.
   if ("syscall" in error) return { reason: "closed", detail: error.message };
   if (code.startsWith("ERR_SSL_")) return { reason: "tlsFailed", detail: error.message };
-  const detail = code === "" ? error.message : describeFault(code);
+  const detail = code === "" ? error.message : describeCertificateError(code);
   return { reason: "badCertificate", detail };
 }
 
@@ -166,7 +166,7 @@ export class SecureSockets {
   }
 
   #findProblem(socket: TLSSocket): string | null {
-    if (!socket.authorized) return describeFault(String(socket.authorizationError));
+    if (!socket.authorized) return describeCertificateError(String(socket.authorizationError));
     const { cluster } = this.#certificate.current().name;
     const names = socket.getPeerX509Certificate()?.subjectAltName;
     const member = readPeerName(names)?.member ?? "MEMBER";

@@ -9,10 +9,10 @@ import { TLSSocket, Server as TlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../../../config/index.ts";
 import { ApiError } from "../../../service/index.ts";
 import {
+  acceptPlaintext,
   type CertificateSource,
   contextOf,
-  describeFault,
-  takePlainToo,
+  describeCertificateError,
 } from "../../../tls/index.ts";
 
 export interface ListenerSetup {
@@ -78,7 +78,7 @@ function createTlsServer(
   const server = createSecureServer(options, handler);
   // It follows node:http's listener, which creates the parser. Not every request emits `request`.
   server.on("secureConnection", keepParserRunning);
-  if (setup.tlsMode === "accepted") takePlainToo(server, setup.timeouts.headersMs);
+  if (setup.tlsMode === "accepted") acceptPlaintext(server, setup.timeouts.headersMs);
   return server;
 }
 
@@ -105,7 +105,7 @@ export function readyEvent(server: Server): "connection" | "secureConnection" {
 export function rejectCertificate(server: Server, socket: Socket): boolean {
   // Node sets it only if it has asked for a certificate.
   if (!(socket instanceof TLSSocket) || socket.authorizationError == null) return false;
-  const fault = describeFault(String(socket.authorizationError));
+  const fault = describeCertificateError(String(socket.authorizationError));
   const detail = `this node accepts no such client certificate: ${fault}`;
   socket.on("error", () => undefined).resume();
   // Whatever the client still sends.

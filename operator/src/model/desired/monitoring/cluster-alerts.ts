@@ -230,7 +230,7 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
     {
       name: "KVClusterValuesUnreadable",
       severity: "critical",
-      expression: `increase(${of("kvcluster_values_rejected_total")}[15m]) > 0`,
+      expression: `increase(${of("kvcluster_decryption_failures_total")}[15m]) > 0`,
       after: "0s",
       summary: `{{ $labels.pod }} of ${title} cannot decrypt values that are stored.`,
       description:

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { metricGroups } from "../../../../../node/src/metrics/index.ts";
 import { clusterWith, inputsWith } from "../../../../testing/model/desired.ts";
-import { metricTable } from "../../../controller/metric-table.ts";
+import { metricTable } from "../../../controller/metrics.ts";
 import { isJsonObject, type Json, type JsonObject } from "../../api/json.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { runbookOf } from "./alert.ts";

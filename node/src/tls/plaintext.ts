@@ -8,29 +8,29 @@ import type { Server } from "node:tls";
 const HANDSHAKE_RECORD = 0x16;
 
 /**
- * Tells which kind a new connection is by its first byte, which stays in the socket. `done` isn't
+ * Detects TLS by a connection's first byte, which stays in the socket. `done` isn't
  * called for a connection that ends without one.
  */
 export function awaitFirstByte(socket: Socket, done: (isEncrypted: boolean) => void): void {
   const cut = (): void => {
     socket.destroy();
   };
-  const look = (): void => {
+  const onReadable = (): void => {
     const first: Buffer | null = socket.read(1);
     if (first === null) return;
-    socket.off("readable", look).off("end", cut).off("error", cut);
+    socket.off("readable", onReadable).off("end", cut).off("error", cut);
     socket.unshift(first);
     done(first[0] === HANDSHAKE_RECORD);
   };
-  socket.on("readable", look).on("end", cut).on("error", cut);
+  socket.on("readable", onReadable).on("end", cut).on("error", cut);
 }
 
 /**
- * Has a TLS server take plain connections, too. It emits `secureConnection` for both, with a
+ * Makes a TLS server accept plaintext, too. It emits `secureConnection` for both, with a
  * TLSSocket only if the connection is encrypted.
- * @param silentMs a connection without a byte is closed after so long
+ * @param silentMs Time limit for a connection's first byte.
  */
-export function takePlainToo(server: Server, silentMs: number): void {
+export function acceptPlaintext(server: Server, silentMs: number): void {
   const shakeHands = server.listeners("connection");
   server.removeAllListeners("connection");
   server.on("connection", (socket: Socket) => {

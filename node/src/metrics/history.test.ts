@@ -2,8 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanLengthsMs } from "@kvcluster/protocol";
 import type { Durations } from "./duration-histogram.ts";
-import { LEADER_CHANGES_MAX, LeaderLog } from "./leader-log.ts";
-import { MetricHistory, quantileMs, SPANS_MAX, type Totals } from "./metric-ring.ts";
+import {
+  LEADER_CHANGES_MAX,
+  LeaderLog,
+  MetricHistory,
+  quantileMs,
+  SPANS_MAX,
+  type Totals,
+} from "./history.ts";
 
 const bounds = [0.001, 0.01, 0.1];
 

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
-import { LiveScreen } from "./live-screen.ts";
-import { renderLiveStatus } from "./live-status.ts";
+import { LiveScreen, renderLiveStatus } from "./screen.ts";
 
 /** A terminal as far as LiveScreen uses one: lines, and moving up to clear. */
 class Terminal {
@@ -34,11 +33,11 @@ class Terminal {
 test("new lines go above those that stay, however long both are", () => {
   const terminal = new Terminal(10);
   const screen = new LiveScreen(terminal);
-  screen.say("starting");
+  screen.print("starting");
   screen.show(["first", "longer than ten"]);
-  screen.say("node-1 is back");
+  screen.print("node-1 is back");
   screen.show(["second"]);
-  screen.say("bye");
+  screen.print("bye");
   assert.deepEqual(terminal.rows, ["starting", "node-1 is ", "back", "bye", "second"]);
   screen.show([]);
   assert.equal(terminal.rows.at(-1), "bye");
@@ -61,7 +60,7 @@ test("the status of five nodes fits a terminal of 80 × 24", () => {
   assert.ok(lines.length < 24, `${lines.length} lines`);
   for (const line of lines) assert.ok(line.length <= 80, line);
   const states = lines.flatMap(
-    (line) => /● (not ready|ready|down)( +leads)?/.exec(line)?.[0] ?? [],
+    (line) => /● (not ready|ready|down)( +leader)?/.exec(line)?.[0] ?? [],
   );
-  assert.deepEqual(states, ["● down", "● not ready", "● ready      leads", "● ready", "● ready"]);
+  assert.deepEqual(states, ["● down", "● not ready", "● ready      leader", "● ready", "● ready"]);
 });

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { peerCertificateFiles, renewPeerCertificates } from "./peer-certificates.ts";
+import { peerCertificateFiles, renewPeerCertificates } from "./certificates.ts";
 
 const DAY_MS = 86_400_000;
 

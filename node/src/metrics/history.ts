@@ -1,8 +1,9 @@
 /**
- * The recent past of one node in memory that never grows: spans of 5 s for an hour, of 2 min for a
- * day and of 30 min for two weeks. Pure: the clock is an input.
+ * The recent metrics of one node, for the console, in fixed-size ring buffers: spans of 5 s for an
+ * hour, of 2 min for a day and of 30 min for two weeks. Pure: the clock is an input.
  */
 import {
+  type LeaderChange,
   type MetricName,
   type MetricSeries,
   metricNames,
@@ -10,14 +11,32 @@ import {
 } from "@kvcluster/protocol";
 import type { Durations } from "./duration-histogram.ts";
 
-/** Everything since start, or as it is now: what a span was is the difference of two of them. */
+export const LEADER_CHANGES_MAX = 256;
+
+/** The latest leader changes that this node has seen. */
+export class LeaderLog {
+  #changes: LeaderChange[] = [];
+
+  tick(now: LeaderChange): void {
+    const last = this.#changes.at(-1);
+    if (last !== undefined && last.term === now.term && last.leader === now.leader) return;
+    this.#changes.push(now);
+    if (this.#changes.length > LEADER_CHANGES_MAX) this.#changes.shift();
+  }
+
+  changes(): readonly LeaderChange[] {
+    return [...this.#changes];
+  }
+}
+
+/** Counters since start, and current gauges. A span is the difference between two readings. */
 export interface Totals {
   readonly reads: number;
   readonly writes: number;
   readonly transactions: number;
   readonly writeDurations: Durations;
   readonly syncDurations: Durations;
-  /** null: the system didn't tell. */
+  /** Null if the operating system didn't report it. */
   readonly memoryBytes: number | null;
   readonly diskBytes: number;
 }
@@ -91,10 +110,10 @@ class Ring {
     this.#begin = { atMs: nowMs, totals };
     if (begin === null || nowMs <= begin.atMs) return;
     const stats = statsOf(begin.totals, totals, nowMs - begin.atMs);
-    const place = this.#written % SPANS_MAX;
-    this.#at[place] = nowMs;
+    const slot = this.#written % SPANS_MAX;
+    this.#at[slot] = nowMs;
     for (const [at, name] of metricNames.entries()) {
-      this.#stats[place * metricNames.length + at] = stats[name] ?? Number.NaN;
+      this.#stats[slot * metricNames.length + at] = stats[name] ?? Number.NaN;
     }
     this.#written += 1;
   }
@@ -102,20 +121,20 @@ class Ring {
   /** The spans that ended after a moment. */
   read(sinceMs: number): MetricSeries {
     const count = Math.min(this.#written, SPANS_MAX);
-    const places = Array.from(
+    const slots = Array.from(
       { length: count },
       (_, i) => (this.#written - count + i) % SPANS_MAX,
-    ).filter((place) => (this.#at[place] ?? 0) > sinceMs);
+    ).filter((slot) => (this.#at[slot] ?? 0) > sinceMs);
     const column = (at: number): readonly (number | null)[] =>
-      places.map((place) => {
-        const value = this.#stats[place * metricNames.length + at] ?? Number.NaN;
+      slots.map((slot) => {
+        const value = this.#stats[slot * metricNames.length + at] ?? Number.NaN;
         return Number.isNaN(value) ? null : Number(value.toPrecision(4));
       });
     const [reads, writes, transactions, writeMedianMs, writeP99Ms, syncP99Ms, memory, disk] =
       metricNames.map((_, at) => column(at));
     return {
       everyMs: this.everyMs,
-      at: places.map((place) => this.#at[place] ?? 0),
+      at: slots.map((slot) => this.#at[slot] ?? 0),
       stats: {
         reads: reads ?? [],
         writes: writes ?? [],

@@ -1,4 +1,4 @@
-/** What TLS means on every port of a node: versions, ciphers, and no way to wear it out. */
+/** The TLS options of every port: protocol versions, ciphers, no renegotiation or resumption. */
 import { constants } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 
@@ -6,7 +6,7 @@ import type { SecureContextOptions } from "node:tls";
 export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
 
 /** TLS 1.2 only with forward secrecy and authenticated encryption; TLS 1.3 always has both. */
-export function withRules(certificate: Certificate): SecureContextOptions {
+export function secureOptions(certificate: Certificate): SecureContextOptions {
   return {
     ...certificate,
     minVersion: "TLSv1.2",
@@ -14,7 +14,7 @@ export function withRules(certificate: Certificate): SecureContextOptions {
     secureOptions:
       // A client could have the node compute one handshake after the other.
       constants.SSL_OP_NO_RENEGOTIATION |
-      // Nobody checks the client's certificate when its session is resumed: it may have expired.
+      // A resumed session skips verification of the client's certificate, which may have expired.
       (certificate.ca === undefined ? 0 : constants.SSL_OP_NO_TICKET),
   };
 }
@@ -23,7 +23,7 @@ export function withRules(certificate: Certificate): SecureContextOptions {
  * Why the other side's certificate is rejected.
  * @param code of OpenSSL, such as CERT_HAS_EXPIRED
  */
-export function describeFault(code: string): string {
+export function describeCertificateError(code: string): string {
   if (!/EXPIRED|NOT_YET/.test(code)) return code;
   return `${code} by this node's clock, ${new Date().toISOString()}`;
 }
