@@ -274,7 +274,7 @@ test("after a pause of this very process connections are not judged dead", async
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a node that knows no members responds on the connection of the peer that dialled it", async (t) => {
+test("a node that knows no members responds on the inbound connection", async (t) => {
   const leader = await startPeer(t, 1);
   const joining = await startPeer(t, 2);
   leader.transport.setPeers([joining.member()]);

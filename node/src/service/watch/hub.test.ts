@@ -156,7 +156,7 @@ function multiply({ api }: Store, count: number): void {
   };
 }
 
-test("a watch can begin at a revision with very many changes that others have received", async () => {
+test("a watch can begin at a revision with many changes that others have received", async () => {
   await using store = await open();
   multiply(store, 200_000);
   const other = (await store.open()).next(store.caller);
@@ -166,7 +166,7 @@ test("a watch can begin at a revision with very many changes that others have re
   assert.equal((await watch.next(store.caller)).changes.length, 200_000);
 });
 
-test("many changes are dispatched in slices between other work, and no watch misses them", async () => {
+test("many changes are dispatched in slices, and no watch misses them", async () => {
   await using store = await open();
   const count = 30_000;
   multiply(store, count);
