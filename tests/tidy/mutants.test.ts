@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { mutants } from "../simulation/mutants/mutants.test-kit.ts";
 import { shippedSource } from "../simulation/system.test-kit.ts";
+import { listFiles, readText } from "./source-files.test-kit.ts";
 
 test("every edit of a mutant fits its source file exactly once", async () => {
   const misfits: string[] = [];
@@ -15,4 +16,19 @@ test("every edit of a mutant fits its source file exactly once", async () => {
     }
   }
   assert.deepEqual(misfits, []);
+});
+
+test("every mutant names a test, or properties of the simulation, that exist", () => {
+  const simulator = listFiles("tests/simulation/checks/*.ts", "tests/simulation/simulator/*.ts")
+    .map(readText)
+    .join("");
+  const scripts = listFiles("tests/simulation/golden/raft/*.txt").join(" ").replaceAll("-", " ");
+  const missing = mutants.flatMap(({ caughtBy }) => {
+    if (caughtBy.suite === "simulation") {
+      return caughtBy.properties.filter((property) => !simulator.includes(`"${property}"`));
+    }
+    const text = caughtBy.suite === "golden" ? scripts : caughtBy.files.map(readText).join("");
+    return text.includes(caughtBy.test) ? [] : [caughtBy.test];
+  });
+  assert.deepEqual(missing, []);
 });

@@ -28,7 +28,7 @@ export const TAG_EVENT = 0x04;
 export const TAG_VALUE = 0x05;
 export const TAG_SUPERSEDED_VALUE = 0x06;
 export const TAG_LEASE = 0x07;
-export const TAG_LEASED_KEY = 0x08;
+const TAG_LEASED_KEY = 0x08;
 export const TAG_IDEMPOTENCY = 0x09;
 export const TAG_PACKED_HISTORY = 0x0a;
 /** First tag that this version does not know. */

@@ -61,12 +61,12 @@ export const IDEMPOTENCY_KEY: Uint8Array = name("t");
 const CHECKPOINT_PREFIX: Uint8Array = name("h");
 
 /** Rows of checkpoints: a ring, so that an old one is overwritten. */
-export const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8Array } = {
+const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8Array } = {
   start: CHECKPOINT_PREFIX,
   end: name("i"),
 };
 
-export function checkpointKey(index: LogIndex): Uint8Array {
+function checkpointKey(index: LogIndex): Uint8Array {
   return Uint8Array.of(
     ...CHECKPOINT_PREFIX,
     (index / HASH_CHECKPOINT_ENTRIES) % HASH_CHECKPOINTS_MAX,
@@ -214,12 +214,12 @@ export function decodeIdempotencyStats(bytes: Uint8Array): IdempotencyStats {
   return stats;
 }
 
-export function encodeCheckpoint(checkpoint: HashCheckpoint): Uint8Array {
+function encodeCheckpoint(checkpoint: HashCheckpoint): Uint8Array {
   return new ByteWriter(13).u8(FORMAT_VERSION).u64(checkpoint.index).u32(checkpoint.hash).finish();
 }
 
 /** @throws DecodeError */
-export function decodeCheckpoint(bytes: Uint8Array): HashCheckpoint {
+function decodeCheckpoint(bytes: Uint8Array): HashCheckpoint {
   const reader = openRow(bytes);
   const checkpoint = { index: toLogIndex(reader.u64()), hash: reader.u32() };
   reader.end();

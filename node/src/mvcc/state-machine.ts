@@ -415,10 +415,7 @@ interface DecodedEntry {
  * Decodes entries and groups them so that the records that one group reads fit in memory. Deletes
  * are short, so one read of the log can return a hundred thousand. A range delete ends its group.
  */
-export function* prefetchGroups(
-  entries: Iterable<Entry>,
-  keysMax: number,
-): Iterable<DecodedEntry[]> {
+function* prefetchGroups(entries: Iterable<Entry>, keysMax: number): Iterable<DecodedEntry[]> {
   let group: DecodedEntry[] = [];
   let keys = 0;
   for (const entry of entries) {
@@ -440,7 +437,7 @@ function decodeEntry(entry: Entry): Decoded | null {
 }
 
 /** @throws StorageError CORRUPT, NEWER_VERSION */
-export function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
+function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(entry.data);
   } catch (cause) {

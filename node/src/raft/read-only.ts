@@ -116,7 +116,7 @@ function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): 
 }
 
 /** Grants a read that needs no round, queues it for the next one, or rejects it at the limit. */
-export function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
+function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
     hurryFollower(node, leadership, read.from);
     respondToRemote(node, read, node.commitIndex);

@@ -231,7 +231,7 @@ test("every route rejects a token that has every verb but its own", async () => 
   await assertUntouched(matrix);
 });
 
-test("every route rejects all verbs on the prefixes next entry point", async () => {
+test("every route rejects all verbs on adjacent prefixes", async () => {
   await using matrix = await makeMatrix();
   const verbs: readonly Verb[] = ["read", "write", "admin"];
   const nextDoor = ["app.", "app0", "app/b", "apq/", "App/", "app/a\0", "\0", "~"];

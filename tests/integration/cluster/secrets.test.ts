@@ -124,11 +124,7 @@ test(
       await assert.rejects(app.set("app/x", "1"), { code: "FORBIDDEN", status: 403 });
       writeSecretly(policiesFile, grant(["read", "write"]));
       await eventually("the application may write", () => app.set("app/x", "1"));
-      await assert.rejects(
-        app.set("apq", "1"),
-        { code: "FORBIDDEN" },
-        "the prefix next entry point",
-      );
+      await assert.rejects(app.set("apq", "1"), { code: "FORBIDDEN" }, "an adjacent prefix");
       writeSecretly(policiesFile, { policies: [] });
       const isRejected = (error: unknown): boolean =>
         error instanceof Error && "status" in error && error.status === 403;

@@ -8,11 +8,11 @@ function byAuth(file: string, test: string): ByTests {
 }
 
 function byVerifier(test: string): ByTests {
-  return byAuth(`${AUTH}/verifier.test.ts`, test);
+  return byAuth(`${AUTH}/tokens/verifier.test.ts`, test);
 }
 
 function byForgery(test: string): ByTests {
-  return byAuth(`${AUTH}/verifier-forgery.test.ts`, test);
+  return byAuth(`${AUTH}/tokens/verifier-forgery.test.ts`, test);
 }
 
 function byShapes(test: string): ByTests {
@@ -108,7 +108,7 @@ export const authBugs: readonly Mutant[] = [
     caughtBy: byForgery("a public key is never taken for an HMAC secret"),
   },
   {
-    bug: "the right to a prefix reaches the key next entry point",
+    bug: "the right to a prefix reaches an adjacent key",
     seenIn: "GHSA-xg4h-6gfc-h4m8 and its kind",
     edits: [
       {
@@ -117,7 +117,10 @@ export const authBugs: readonly Mutant[] = [
         replace: "Buffer.compare(key, grant.end) <= 0),",
       },
     ],
-    caughtBy: byAuth(`${AUTH}/grants.test.ts`, "a key is allowed by its own prefix and verb only"),
+    caughtBy: byAuth(
+      `${AUTH}/policies/grants.test.ts`,
+      "a key is allowed by its own prefix and verb only",
+    ),
   },
   {
     bug: "the end of a range escapes authorisation",

@@ -91,7 +91,7 @@ export const clientBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      properties: ["response only what is committed", "same response everywhere"],
+      properties: ["respond only with what is committed", "same response everywhere"],
       scenario: { ...THREE, faults: [] },
       seedsMax: 5,
     },

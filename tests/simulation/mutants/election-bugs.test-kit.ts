@@ -76,7 +76,7 @@ export const electionBugs: readonly Mutant[] = [
         replace: "",
       },
     ],
-    caughtBy: byGolden("metric 7 divergent logs are repaired"),
+    caughtBy: byGolden("figure 7 divergent logs are repaired"),
   },
   {
     bug: "messages of an earlier term are handled",

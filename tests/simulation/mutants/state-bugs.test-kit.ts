@@ -96,7 +96,7 @@ export const stateBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/history/compaction.test.ts"],
-      test: "an segment ends by its bytes, goes on after a restart, and holds revisions whole",
+      test: "a segment ends by its bytes, goes on after a restart, and holds revisions whole",
     },
   },
   {

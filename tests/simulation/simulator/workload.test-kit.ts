@@ -40,7 +40,7 @@ interface RepeatedWrite {
 const encoder = new TextEncoder();
 
 /** Resends writes with an unknown outcome to any node. They must take effect at most once. */
-export class RepeatedWrites {
+class RepeatedWrites {
   readonly #setup: WorkloadSetup;
   readonly #watch: Watch;
   #marks = 0;

@@ -42,7 +42,7 @@ import { failureOf, numberOfFailure } from "./result.ts";
 import { readFlag, readTransaction, transactionBytes, writeTransaction } from "./transaction.ts";
 
 /** A condition is encoded as its type, followed by the revision if it has one. */
-export const CONDITION_BYTES_MAX = 9;
+const CONDITION_BYTES_MAX = 9;
 
 const CONDITION_NUMBERS = {
   none: 0,
@@ -57,7 +57,7 @@ export function writeCondition(writer: ByteWriter, condition: Condition): void {
 }
 
 /** @throws DecodeError */
-export function readCondition(reader: ByteReader): Condition {
+function readCondition(reader: ByteReader): Condition {
   const number = reader.u8();
   switch (number) {
     case CONDITION_NUMBERS.none:
@@ -74,7 +74,7 @@ export function readCondition(reader: ByteReader): Condition {
 }
 
 /** These numbers are stored on disk and sent to peers. Never reuse or change one. */
-export const COMMAND_NUMBERS = {
+const COMMAND_NUMBERS = {
   put: 1,
   /** A put that names a lease, also in a batch. Other puts save the lease's eight bytes. */
   leasedPut: 2,

@@ -19,7 +19,7 @@ export function groupOf(key: Uint8Array, grouping: KeyGrouping): Uint8Array | nu
 }
 
 /** The first key that can follow a group; null: there is none. */
-export function afterGroup(group: Uint8Array): Uint8Array | null {
+function afterGroup(group: Uint8Array): Uint8Array | null {
   const end = prefixEnd(group);
   return end.length === 0 ? null : end;
 }

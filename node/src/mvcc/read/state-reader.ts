@@ -242,7 +242,7 @@ function historic(views: StateViews, { key, revision, current }: PastKey): Store
 const ROWS_MAX = 1000;
 
 /** The first `max` rows of a range. */
-export function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
+function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
   const rows = engine.iterate(range);
   const found: EngineRow[] = [];
   try {

@@ -17,7 +17,7 @@ const LENGTHS_BYTES = 8;
 export const ROW_BYTES_MAX: number = 65 * 1024 * 1024;
 
 /** Splits a byte stream into rows, regardless of chunk boundaries. */
-export class RowStream {
+class RowStream {
   #pieces: Uint8Array[] = [];
   #held = 0;
   /** Bytes that the next row takes, as far as is known. */

@@ -73,7 +73,7 @@ import { RecordOverlay } from "./record-overlay.ts";
 import { SupersededRecords } from "./superseded-records.ts";
 
 /** The first hashed byte of each effect that isn't an event. An event starts with its tag. */
-export const HASH_MARKS = {
+const HASH_MARKS = {
   compaction: 0x43,
   settings: 0x46,
   configuration: 0x47,

@@ -7,7 +7,7 @@ import type { Configuration, LogIndex, Member, MembershipChange, NodeId } from "
 import { toNodeId } from "../types.ts";
 
 export const MEMBER_NAME_LENGTH_MAX = 63;
-export const MEMBER_ADDRESS_LENGTH_MAX = 512;
+const MEMBER_ADDRESS_LENGTH_MAX = 512;
 export const MEMBERS_MAX = 64;
 
 export type ConfigurationPlan =

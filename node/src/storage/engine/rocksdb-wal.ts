@@ -110,7 +110,7 @@ function decodeEnd(record: Uint8Array): LogEnd | null {
 }
 
 /** RocksDB ignores files whose names aren't its own. */
-export const DURABLE_END_FILE = "DURABLE";
+const DURABLE_END_FILE = "DURABLE";
 
 /** RocksDB names its logs by a number that grows, with six digits at least. */
 function numberOf(name: string): number {

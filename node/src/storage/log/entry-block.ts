@@ -24,7 +24,7 @@ const TWO_POW_32 = 0x1_0000_0000;
 export const EMPTY_BLOCK: EntryBlock = { firstIndex: 0, count: 0, bytes: new Uint8Array(0) };
 
 /** Bytes that the entries take in a block. */
-export function packedBytes(entries: readonly Entry[]): number {
+function packedBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += ENTRY_HEADER_BYTES + entry.data.length;
   return bytes;
@@ -37,7 +37,7 @@ export function packEntries(entries: readonly Entry[]): EntryBlock {
   return { firstIndex: entries[0]?.index ?? 0, count: entries.length, bytes: writer.finish() };
 }
 
-export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
+function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   let expected: number | undefined;
   for (const entry of entries) {
     if (expected !== undefined && entry.index !== expected) {

@@ -25,7 +25,7 @@ const INITIAL_ROWS = 256;
  * The position of each frame, in typed arrays, in ascending order and without gaps. Rows are added
  * and truncated at the end, and dropped at the front.
  */
-export class FrameTable {
+class FrameTable {
   #firstIndex = new Float64Array(INITIAL_ROWS);
   #segment = new Float64Array(INITIAL_ROWS);
   #position = new Uint32Array(INITIAL_ROWS);
@@ -117,7 +117,7 @@ export interface TermRun {
 }
 
 /** Where each term starts, and the configuration entries. Raft needs both at startup. */
-export class LogFacts {
+class LogFacts {
   #runs: TermRun[] = [];
   #configurations: Entry[] = [];
 
