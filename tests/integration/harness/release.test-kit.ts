@@ -7,7 +7,9 @@ import { bundleFiles } from "../../../scripts/bundle.ts";
  * @returns the node's program, which starts in a fraction of the time that its source takes
  */
 export async function bundleNode(root: string): Promise<string> {
-  const files = ["main.ts", "storage/writer-thread.ts"].map((file) => join(root, "node/src", file));
+  const files = ["bin/main.ts", "storage/writer/writer-thread.ts"].map((file) =>
+    join(root, "node/src", file),
+  );
   await bundleFiles(files, join(root, "node/dist"));
   return join(root, "node/dist/main.js");
 }
