@@ -1,6 +1,6 @@
 /**
  * Named clusters: where they are, and which files have the credentials. Never a token itself. The
- * file decides where tokens are sent, so it's rejected if somebody else could have written it.
+ * file decides where tokens are sent, so it's rejected if another user could have written it.
  */
 import {
   closeSync,
@@ -43,13 +43,13 @@ export interface ContextFile {
 /** The cluster of `make run`, which needs no entry. */
 export const LOCAL_CONTEXT = "local";
 
-/** Anybody may be the owner who can already act as this user. */
+/** Root may own the file, because root can act as this user anyway. */
 const ROOT = 0;
 const GROUP_OR_OTHERS_CAN_WRITE = 0o022;
 
 export function contextPath(env: Environment): string | null {
   if (env["KV_CONFIG"] !== undefined) return env["KV_CONFIG"];
-  // What isn't absolute counts as unset: it would be a file of whatever directory somebody is in.
+  // What isn't absolute counts as unset: it would be a file of the working directory.
   const directory = [env["XDG_CONFIG_HOME"], join(env["HOME"] ?? "", ".config")].find(
     (path) => path !== undefined && isAbsolute(path),
   );
@@ -85,7 +85,7 @@ function readSafely(path: string): string | null {
     closeSync(file);
   }
   throw new UsageError(
-    `${path} says where tokens are sent, and others can write it: check it, own it, and chmod 600`,
+    `${path} controls where tokens are sent, but other users can write it: review it, become its owner and chmod 600`,
   );
 }
 

@@ -17,22 +17,22 @@ export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 /** For the help text. */
 export const EXIT_CODES_HELP = `
 Exit codes:
-  0  done
-  1  an error that none of the others describes
-  2  wrong usage
+  0  success
+  1  any other error
+  2  invalid arguments
   3  no such key, member or lease
   4  a condition did not hold (--if-revision, --if-absent, cas, txn)
-  5  no token, a rejected one, or one that does not allow this
+  5  the token is missing, invalid or not authorized
   6  no node could serve the request; nothing was changed, try again
   7  a write was sent and its outcome is unknown: read before writing again
-kv lock and kv elect end with the code of their command.`;
+kv lock and kv elect exit with the code of their command.`;
 
-/** A mistake in the arguments, found after the parser was content. */
+/** A mistake in the arguments, found after parsing. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** Something asked for by name does not exist; the response was shown already or is the message. */
+/** A key, member, lease or other named object doesn't exist. */
 export class NotFoundError extends Error {
   override readonly name = "NotFoundError";
 }

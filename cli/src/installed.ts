@@ -1,4 +1,4 @@
-/** What lies beside the `kv` command: this directory and `dist/` are equally deep. */
+/** Finds files that are installed with `kv`. The paths work from `src/` and from `dist/`. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -13,5 +13,5 @@ export function snapshotToolCommand(): readonly string[] {
   const program = isSource ? "src/bin/snapshot-tool.ts" : "dist/snapshot-tool.js";
   const path = join(import.meta.dirname, "../../node", program);
   if (existsSync(path)) return [...process.execArgv, path];
-  throw new Error("this needs the program of a node: run it with the kv of its image");
+  throw new Error("this command needs the node's binaries: run it with the kv in the node's image");
 }

@@ -1,4 +1,4 @@
-/** The commands as `kv --help` lists them: one line each, by what people want to do. */
+/** The commands as `kv --help` lists them: one line each, grouped by task. */
 import { type Command, Help } from "commander";
 
 export const overview: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -15,40 +15,40 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   "Many keys:": {
     list: "show keys and values",
-    tree: "show keys like directories and files",
+    tree: "show keys as a tree",
     count: "count keys",
     watch: "show changes as they happen",
     export: "print keys and values as JSON lines",
-    import: "write what kv export has printed",
+    import: "import the output of kv export",
     compact: "delete old versions",
   },
   "Coordination:": {
     lock: "run a command under a lock",
-    elect: "run a command while this process leads",
-    lease: "keys that end with their process",
+    elect: "run a command as the elected leader",
+    lease: "manage leases, which expire keys",
   },
   "Cluster:": {
     status: "show the nodes and members",
-    top: "watch the members and the load",
-    check: "find problems, and say what to do",
-    bench: "measure how fast the cluster is",
+    top: "monitor the members and the load",
+    check: "check the health of the cluster",
+    bench: "measure throughput and latency",
     members: "show, add and remove members",
     leader: "transfer the leadership",
     hash: "compare the data of the nodes",
     encryption: "manage encryption keys",
-    snapshot: "save and check backups",
+    snapshot: "save, verify and restore backups",
     "peer-certs": "issue certificates for nodes",
-    "copy-etcd": "move the data of an etcd here",
-    audit: "check the log of what clients did",
+    "copy-etcd": "copy the data of an etcd cluster",
+    audit: "verify audit logs",
   },
   "Settings:": {
     shell: "run commands at a prompt",
-    context: "name clusters, and choose one",
+    context: "switch between named clusters",
     login: "sign in at your identity provider",
     logout: "sign out",
-    "can-i": "ask who may do something, and why",
-    token: "make a token from the cluster's secret",
-    completion: "complete commands and keys at Tab",
+    "can-i": "check a permission",
+    token: "create a token from the secret",
+    completion: "set up shell completion",
   },
 };
 
@@ -87,7 +87,7 @@ export function groupCommands(program: Command): void {
   for (const command of program.commands) nameHelp(command, program.name());
 }
 
-/** What a mistake is followed by. */
+/** Sets the hint that follows a usage error. */
 function nameHelp(command: Command, parent: string): void {
   const name = `${parent} ${command.name()}`;
   command.showHelpAfterError(`(${name} --help shows how to use it)`);

@@ -1,4 +1,4 @@
-/** The `kv` command: its flags, its help, and how a run ends. */
+/** The `kv` command: its global flags, its help and its error handling. */
 
 import { KVClientError } from "@kvcluster/client/internal";
 import { Command, CommanderError, Option } from "commander";
@@ -45,13 +45,13 @@ Examples:
   kv list --prefix users/ --limit 20
   kv txn if absent lock do put lock me else get lock
   kv watch --prefix users/           changes as they happen
-  kv lock backup -- ./backup.sh      one at a time, whoever runs it
+  kv lock backup -- ./backup.sh      run a command under a lock
   kv put session/7 anna --ttl 60s    deleted after a minute
-  kv elect scheduler -- ./serve.sh   one leads, others wait to replace it
+  kv elect scheduler -- ./serve.sh   run it on the elected leader only
   kv batch put a 1 put b 2 delete c  all or nothing, one revision
   kv export --prefix users/ > users.jsonl
   kv status                          nodes, leader, stats
-  kv context use prod                talk to another cluster
+  kv context use prod                switch to another cluster
   kv can-i write app/x --for system:serviceaccount:shop:web
   kv token --secret-file .data/secrets/jwt-secret --verbs read --ttl 1h`;
 
@@ -59,9 +59,9 @@ Examples:
 export function withOutput(program: Command, streams: CliStreams, isJson: boolean): Command {
   return program
     .version(version())
-    .option("--timeout <time>", "how long the command may take: 30s, or milliseconds")
-    .addOption(new Option("-o, --output <format>", "how results are shown").choices(outputFormats))
-    .option("--json", "the same as -o json")
+    .option("--timeout <time>", "time limit of the command: 30s, or milliseconds")
+    .addOption(new Option("-o, --output <format>", "output format").choices(outputFormats))
+    .option("--json", "same as -o json")
     .showHelpAfterError(`(${program.name()} --help lists the commands)`)
     .addHelpText("afterAll", ({ command }) =>
       command.parent === null
@@ -78,14 +78,14 @@ export function withOutput(program: Command, streams: CliStreams, isJson: boolea
 /** @param isJson what is wrong with the arguments is written by `runProgram`, not by the parser */
 export function createProgram(streams: CliStreams, isJson = false): Command {
   const program = new Command("kv")
-    .description("Talk to a KVCluster: one node, many, or a balancer.")
-    .option("--context <name>", "the cluster, by its name in kv context")
-    .option("--endpoints <urls>", "addresses, separated by commas")
+    .description("The command-line client of KVCluster.")
+    .option("--context <name>", "the context to use (see kv context)")
+    .option("--endpoints <urls>", "addresses of nodes or a load balancer, separated by commas")
     .addOption(new Option("--token <token>").hideHelp())
-    .option("--token-file <file>", "a file with the token")
+    .option("--token-file <file>", "file that contains the token")
     .option("--secret-file <file>", "the cluster's secret, instead of a token")
-    .option("--user <name>", "subject of a token that is made from the secret")
-    .option("--ca-file <file>", "certificate authorities to trust, PEM")
+    .option("--user <name>", "subject of the token that is created from the secret")
+    .option("--ca-file <file>", "CA certificates to trust, PEM")
     .option("--cert-file <file>", "certificate of this client, PEM")
     .option("--key-file <file>", "private key of the certificate, PEM")
     .addHelpText("after", `${EXAMPLES}\n${settingsHelp}\n${EXIT_CODES_HELP}`);
@@ -142,7 +142,7 @@ export async function runProgram(
       .parseAsync([...args], { from: "user" });
     return exitCodes.ok;
   } catch (thrown) {
-    // What a command that Ctrl-C has ended says of it is of no interest.
+    // The error of a command that was interrupted with Ctrl-C isn't shown.
     if (streams.shell?.stopped.aborted === true) return exitCodes.error;
     const error = firstOf(thrown);
     const isParserError = error instanceof CommanderError;
@@ -201,7 +201,7 @@ const untrusted: ReadonlySet<unknown> = new Set([
 
 function adviceFor({ code, endpoint, cause }: KVClientError): readonly string[] {
   if (untrusted.has(Object(cause).code)) {
-    return ["Name the CA that its certificate is from with --ca-file."];
+    return ["Pass the CA that issued its certificate with --ca-file."];
   }
   if (Object(cause).code === "UND_ERR_SOCKET" && endpoint?.startsWith("http:") === true) {
     return ["If it uses TLS, its address begins with https://."];

@@ -36,12 +36,12 @@ export class Session {
     this.flags = flags;
   }
 
-  /** null: as suits people, which depends on the command. @throws UsageError */
+  /** null selects the command's human-readable format. @throws UsageError */
   get format(): OutputFormat | null {
     return this.flags.json === true ? "json" : parseFormat(this.flags.output);
   }
 
-  /** Documents for programs are wanted, not text for people. */
+  /** Whether the output is JSON or YAML. */
   get wantsDocuments(): boolean {
     return this.format === "json" || this.format === "yaml";
   }
@@ -65,7 +65,7 @@ export class Session {
     return show(key.subarray(Buffer.byteLength(this.currentPrefix))) || '""';
   }
 
-  /** Somebody looks at the output. */
+  /** Whether the output goes to a terminal. */
   get isTerminal(): boolean {
     return this.streams.stdout.isTTY === true;
   }
@@ -97,7 +97,7 @@ export class Session {
     if (!argument.startsWith("@")) return Buffer.from(argument);
     if (argument.startsWith("@@")) return Buffer.from(argument.slice(1));
     return await readFile(argument.slice(1)).catch((cause: unknown) => {
-      const message = `${argument} names a file, which can't be read; the text is @${argument}`;
+      const message = `${argument} names a file that can't be read; for this literal text, write @${argument}`;
       throw new UsageError(message, { cause });
     });
   }
@@ -127,7 +127,7 @@ export class Session {
     await write(this.streams.stdout, `${text}\n`);
   }
 
-  /** For people, beside the output. */
+  /** Prints a message to standard error. */
   async note(text: string): Promise<void> {
     await write(this.streams.stderr, `${text}\n`);
   }

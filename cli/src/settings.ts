@@ -24,7 +24,7 @@ export interface GlobalFlags {
   readonly currentPrefix?: string;
   /** Set by `kv shell`: its context, whatever other terminals make the current one meanwhile. */
   readonly shellContext?: string;
-  /** Set by `kubectl kv`, not by people. */
+  /** Set by `kubectl kv`. */
   readonly reached?: ReachedCluster;
 }
 
@@ -42,20 +42,20 @@ export const DEFAULT_ENDPOINTS = "http://127.0.0.1:6500";
 const DEFAULT_USER = "kv";
 
 export const settingsHelp: string = `
-Environment (a flag wins, and both win over the current context):
+Environment (flags override it, and it overrides the current context):
   KV_CONTEXT       the context to use instead of the current one
   KV_ENDPOINTS     addresses, separated by commas
                    (default: ${DEFAULT_ENDPOINTS})
   KV_TOKEN         the token itself
   KV_TOKEN_FILE    a file with the token, read again when it changes
                    (default: .data/token of a local cluster, when it exists)
-  KV_SECRET_FILE   the cluster's HS256 secret, to make short-lived tokens from
+  KV_SECRET_FILE   the cluster's HS256 secret, to create short-lived tokens
   KV_USER          the subject of such a token (default "${DEFAULT_USER}")
-  KV_CA_FILE       certificate authorities to trust, PEM
+  KV_CA_FILE       CA certificates to trust, PEM
                    (default: .data/ca.pem of a local cluster, when it exists)
-  KV_CERT_FILE     this client's certificate, PEM, for nodes that ask for one
+  KV_CERT_FILE     this client's certificate, PEM, for nodes that require one
   KV_KEY_FILE      its private key, PEM
-  KV_TIMEOUT_MS    how long one command may take`;
+  KV_TIMEOUT_MS    time limit of one command`;
 
 /** Enough for an election, and little to wait for if nothing listens: 2 to 3 s. */
 const LOCAL_ATTEMPTS_MAX = 8;
@@ -100,7 +100,7 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
     );
   }
   if (flags.tokenFile !== undefined && flags.secretFile !== undefined) {
-    throw new UsageError("--token-file and --secret-file exclude each other");
+    throw new UsageError("--token-file and --secret-file are mutually exclusive");
   }
   const user = flags.user ?? env["KV_USER"] ?? context?.user ?? DEFAULT_USER;
   if (flags.tokenFile !== undefined) return { tokenFile: flags.tokenFile };
@@ -126,7 +126,7 @@ function signedInTo(context: string, env: Environment): Auth {
   };
 }
 
-/** Who holds the secret may do everything; the token says so for as long as one command takes. */
+/** The secret grants every right, so the short-lived token of a command does, too. */
 function mintedBy(secretFile: string, user: string): Auth {
   return {
     secretFile,
@@ -143,7 +143,7 @@ function tlsSettings(flags: GlobalFlags, env: Environment, otherwise: Context): 
     key: flags.keyFile ?? env["KV_KEY_FILE"] ?? otherwise.keyFile,
   };
   if ((files.cert === undefined) !== (files.key === undefined)) {
-    throw new UsageError("--cert-file and --key-file need each other");
+    throw new UsageError("--cert-file and --key-file must be used together");
   }
   return Object.fromEntries(
     Object.entries(files).flatMap(([name, path]) =>

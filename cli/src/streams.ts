@@ -1,4 +1,4 @@
-/** The world of one run of `kv`: streams and environment, given, so that runs can be tested. */
+/** The streams and environment of one run of `kv`. They are injected, so that runs can be tested. */
 import type { Readable, Writable } from "node:stream";
 
 type Terminal = Writable & { readonly isTTY?: boolean; readonly columns?: number };
@@ -15,7 +15,7 @@ export interface CliStreams {
 export interface ShellStreams {
   /** Fires at Ctrl-C, which ends the command and not the process. */
   readonly stopped: AbortSignal;
-  /** Standard input has the next commands, so the shell asks. null: nobody is there to respond. */
+  /** Standard input has the next commands, so the shell asks. null without a terminal. */
   readonly ask: ((question: string) => Promise<string | null>) | null;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Which page is shown, as the address bar has it: a key, a revision or a lock has a link that can
- * be sent to somebody. Ordinary links lead there; nothing is loaded again.
+ * be shared. Ordinary links lead there; nothing is loaded again.
  */
 import { type Signal, signal } from "@preact/signals";
 

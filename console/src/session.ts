@@ -18,7 +18,7 @@ const ATTEMPT_NAME = "kvcluster.attempt";
 export type Session =
   /** The page has just begun. */
   | { readonly type: "opening" }
-  /** @param why the last session ended, or the last attempt failed; null: nobody tried yet */
+  /** @param why the last session ended, or the last attempt failed; null: there was no attempt yet */
   | { readonly type: "signedOut"; readonly why: string | null }
   | { readonly type: "signedIn"; readonly access: AccessResponse };
 
@@ -84,7 +84,7 @@ export async function signInAt(issuer: SignInIssuer): Promise<void> {
   } catch (error) {
     endSession(messageOf(error));
   } finally {
-    // Whoever comes back, or stays, can try again.
+    // The user can try again, after coming back or if the browser didn't leave.
     leaving.value = null;
   }
 }
@@ -107,13 +107,13 @@ export async function begin(): Promise<void> {
   if (response.has("state")) {
     const attempt = sessionStorage.getItem(ATTEMPT_NAME);
     sessionStorage.removeItem(ATTEMPT_NAME);
-    // It belongs into no history, whoever asked for it.
+    // The code must not stay in the browser's history, even if this tab didn't request it.
     navigate(HOME, { replace: true });
     if (attempt !== null) return await comeBack(attempt, response);
   }
   const code = new URLSearchParams(location.hash.slice(1)).get("code");
   if (code !== null) {
-    // It works once and belongs into no history.
+    // The code works once and must not stay in the browser's history.
     history.replaceState(null, "", `${location.pathname}${location.search}`);
     await exchangeCode(code);
     return;

@@ -1,6 +1,6 @@
 /**
- * Checks the chain of an audit log (protocol/src/audit.ts), line by line. After a fault it goes on
- * at the next seal, so that all faults are found.
+ * Checks the chain of an audit log (protocol/src/audit.ts), line by line. After an error it resumes
+ * at the next seal, so that all errors are found.
  */
 import { createHash, type Hash } from "node:crypto";
 import {
@@ -12,11 +12,11 @@ import {
 } from "@kvcluster/protocol";
 
 export interface AuditChainOptions {
-  /** Where the log was durable at the latest; null: that isn't known. */
+  /** The last position that the node made durable, or null if it's unknown. */
   readonly head: AuditPosition | null;
   /**
-   * Each start of the node begins again, as on standard output. The first lines may be missing:
-   * whoever keeps the output deletes the oldest ones.
+   * The chain restarts with each start of the node, as on standard output. The first lines may be
+   * missing, because log collectors delete the oldest ones.
    */
   readonly beginsAnew: boolean;
 }
@@ -27,9 +27,9 @@ function beginHash({ hash }: AuditPosition): Hash {
 
 export class AuditChain {
   readonly faults: string[] = [];
-  /** What clients did, or were rejected. */
+  /** Recorded requests, including rejected ones. */
   entries = 0;
-  /** Entries that the node had no room for. */
+  /** Entries that the node dropped because its buffer was full. */
   lost = 0;
   /** Lines at the beginning and at the end that no seal covers. */
   unsealed = 0;
@@ -79,7 +79,7 @@ export class AuditChain {
     }
     if (type === "cut" && position !== null) {
       const missing = position.lines - this.end.lines;
-      this.#report(`${missing} lines before it were gone when the node started`);
+      this.#report(`${missing} preceding lines were already missing when the node started`);
     }
     if (type === "request") this.entries += 1;
     if (type === "lost") this.lost += Number(/"entries":(\d+)/.exec(text)?.[1] ?? 0);
@@ -110,7 +110,7 @@ export class AuditChain {
     const { lines } = this.end;
     const [found, sealed] = [this.#unsealed, seal.lines - lines];
     if (found !== sealed) {
-      const what = found < sealed ? "missing" : "too many";
+      const what = found < sealed ? "missing" : "extra";
       this.#report(`${Math.abs(sealed - found)} lines are ${what} before this seal`);
     } else if (this.#hash.digest("hex") !== seal.hash) {
       this.#report(`the ${found} lines before this seal were changed, or moved`);
@@ -128,7 +128,7 @@ export class AuditChain {
     if (this.#sealed !== null && !isAnew) {
       const { lines, hash } = this.#sealed;
       if (start.lines === lines && start.hash === hash) return;
-      this.#report(`the log goes on after line ${start.lines}, but ended with line ${lines}`);
+      this.#report(`the log continues after line ${start.lines}, but ended with line ${lines}`);
     }
     if (isAnew && this.#unsealed > 0) {
       this.#report(`the ${this.#unsealed} lines before it have no seal`);

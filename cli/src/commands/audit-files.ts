@@ -1,4 +1,4 @@
-/** Checks whether an audit log is as its node wrote it, with the full files beside it. */
+/** Verifies an audit log together with its rotated files. */
 import { type FileHandle, open, readdir, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type AuditPosition, auditFullNames, auditPositionOf } from "@kvcluster/protocol";
@@ -7,7 +7,7 @@ import type { Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import { AuditChain } from "./audit-chain.ts";
 
-/** Faults that are shown to people. */
+/** How many errors are printed. */
 const SHOWN_MAX = 20;
 
 const LINE_BREAK = 0x0a;
@@ -33,8 +33,8 @@ interface LogFile {
 }
 
 /**
- * The full files, and then the one that is written. That is opened first: when it's full meanwhile,
- * the log goes on in another one, and this one has a name among the others.
+ * The rotated files, and then the current one. The current one is opened first, so that it isn't
+ * missed if the node rotates it in the meantime.
  */
 export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   await using last = await open(path);
@@ -49,7 +49,7 @@ export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   yield { name: path, file: last };
 }
 
-/** @throws Error when there's none: whoever removes it could also cut off the log's end */
+/** @throws Error if the head file is missing: without it, a truncated log would go unnoticed */
 async function readHead(path: string): Promise<AuditPosition> {
   const head = auditPositionOf((await readFile(`${path}.head`, "utf8")).trimEnd());
   if (head === null) throw new Error(`${path}.head doesn't say where the log ends`);
@@ -85,7 +85,7 @@ export async function verifyAuditLog(
   const chain = path === "-" ? await checkInput(session) : await checkAuditFiles(path);
   const { faults, entries, lost, deleted, unsealed, end } = chain;
   const notes = [
-    ...(lost === 0 ? [] : [`${lost} more found no room when they were made`]),
+    ...(lost === 0 ? [] : [`${lost} more were dropped because the buffer was full`]),
     ...(deleted === 0 ? [] : [`${deleted} lines before them are in files that are deleted`]),
     ...(unsealed === 0 ? [] : [`${unsealed} lines have no seal here and can't be checked`]),
   ];

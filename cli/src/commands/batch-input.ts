@@ -19,7 +19,7 @@ export function parseBatchWords(words: readonly string[], prefix = ""): BatchIte
       items.push({ type: "delete", key: prefix + key });
       i += 2;
     } else {
-      throw new UsageError(`want "put KEY VALUE" or "delete KEY" at ${JSON.stringify(verb)}`);
+      throw new UsageError(`expected "put KEY VALUE" or "delete KEY" at ${JSON.stringify(verb)}`);
     }
   }
   return items;
@@ -46,7 +46,7 @@ export function parseBatchLine(line: string, number: number): BatchItem {
   const item = toItem(parseFields(line, number));
   if (item !== null) return item;
   throw new UsageError(
-    `line ${number}: want type "put" with key and value, or "delete" with key, and nothing else`,
+    `line ${number}: expected type "put" with key and value, or "delete" with key, and nothing else`,
   );
 }
 

@@ -9,7 +9,7 @@ import type { Session } from "../session.ts";
 import { parseCount, parseDuration } from "../settings.ts";
 import { withStops } from "./lock.ts";
 
-/** Keys of the lease, which can only have as much as the store can delete at once. */
+/** Limits the keys of the lease to what the store can delete at once. */
 const KEYS_MAX = 1_000;
 const KEYS_BYTES_MAX = 8_388_608;
 const LEASE_MS = 60_000;
@@ -47,7 +47,7 @@ interface Limits {
   readonly signal: AbortSignal;
 }
 
-/** Each client sends its next request after a response. What is under way at the end counts. */
+/** Each client waits for a response before its next request. Requests in flight at the end count. */
 async function measure(
   { timeMs, count, clients, signal }: Limits,
   request: (i: number) => Promise<unknown>,
@@ -121,7 +121,7 @@ async function measureAll(
   signal: AbortSignal,
 ): Promise<Readonly<Record<string, Stats>>> {
   const prefix = `kv-bench/${randomBytes(8).toString("hex")}/`;
-  // What compresses well would flatter the disks.
+  // Compressible values would make the disks look faster than they are.
   const value = randomBytes(plan.size);
   await using lease = await client.lease({ ttlMs: LEASE_MS });
   const { id } = lease;
@@ -142,11 +142,11 @@ export async function bench(
   const plan = planOf(flags);
   const megabytes = Math.ceil((plan.puts * plan.size) / 1_000_000);
   const warning =
-    `This loads ${session.clusterName} as much as ${plan.clients} clients can, for up to ` +
-    `2 × ${flags.time}: others wait longer meanwhile. It writes up to ${megabytes} MB below ` +
+    `This puts the load of ${plan.clients} clients on ${session.clusterName} for up to ` +
+    `2 × ${flags.time}, which slows down other clients. It writes up to ${megabytes} MB below ` +
     "kv-bench/ and deletes the keys at the end.";
   const isTunnelled = session.flags.reached !== undefined;
-  const way = " All of it goes through the API server, which slows it down and has the load, too.";
+  const way = " All of it goes through the API server, which adds latency and gets the same load.";
   await session.note(isTunnelled ? warning + way : warning);
   if (flags.yes !== true) await session.confirm("Continue?");
   await withStops(async ({ isAsked: { signal } }) => {

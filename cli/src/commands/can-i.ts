@@ -41,7 +41,7 @@ function describePolicy({ name, grants, warning }: PolicyInForce): string {
   return `policy ${name} grants ${describeGrants(grants)}${suffix}`;
 }
 
-/** Whoever holds a trusted key needs no policy. */
+/** Tokens that are signed with a trusted key need no policy. */
 function describeTrust({ keys }: AccessRules): string {
   const issuers = [...new Set(keys.map(({ issuer }) => issuer))];
   return issuers.length === 0
@@ -120,12 +120,12 @@ export function addCanICommand(program: Command, streams: CliStreams): void {
   program
     .command("can-i <verb> [key]")
     .description(
-      "say whether your token may read or write a key or administer the cluster, and why; " +
-        "with --for, another one (needs admin)",
+      "show whether your token may read or write a key or administer the cluster, and why; " +
+        "--for checks another identity (needs admin)",
     )
     .option(
       "--for <claim>",
-      "a subject, or any claim as name=value; may be repeated. Without iss, it's the only issuer",
+      "a subject, or any claim as name=value; may be repeated. iss defaults to the only issuer",
       collect,
     )
     .action(actionOf(streams, canI));

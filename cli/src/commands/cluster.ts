@@ -96,11 +96,11 @@ async function printResponses(
   flags: StatusFlags,
 ): Promise<void> {
   // The leader knows who is healthy and how far each member is.
-  const telling = responded.find(({ cluster }) => cluster.node.role === "leader") ?? responded[0];
-  if (telling !== undefined) {
+  const best = responded.find(({ cluster }) => cluster.node.role === "leader") ?? responded[0];
+  if (best !== undefined) {
     await session.printLine("");
-    await printMembers(session, telling.cluster);
-    for (const change of telling.node.pendingChanges) await printPending(session, change);
+    await printMembers(session, best.cluster);
+    for (const change of best.node.pendingChanges) await printPending(session, change);
   }
   await printExpiry(session, responded);
   if (flags.config === true) for (const { node } of responded) await printConfig(session, node);
@@ -120,7 +120,7 @@ async function printExpiry(session: Session, responded: readonly EndpointStatus[
 async function printPending(session: Session, pending: PendingChange): Promise<void> {
   const { change, to, awaited } = pending;
   const what = change === "sealingKey" ? `encryption key ${to}` : `feature version ${to}`;
-  await session.printLine(`${what} will be used once ${awaited.join(", ")} can, too`);
+  await session.printLine(`${what} will be used once it's available on ${awaited.join(", ")}`);
 }
 
 const statusHead = "ENDPOINT NODE ROLE REVISION KEYS BYTES VERSION".split(" ");
@@ -234,7 +234,7 @@ async function hash(session: Session): Promise<void> {
 function addMemberCommands(program: Command, streams: CliStreams): void {
   const group = program
     .command("members")
-    .description("show the members; see also kv members --help")
+    .description("list, add and remove members")
     .action(actionOf(streams, members));
   group.command("list").description("show the members").action(actionOf(streams, members));
   group
@@ -243,8 +243,8 @@ function addMemberCommands(program: Command, streams: CliStreams): void {
     .action(actionOf(streams, addMember));
   const changes = [
     ["remove", "removeMember", "remove a member"],
-    ["promote", "promote", "make a learner a voter now"],
-    ["demote", "demote", "make a voter a learner"],
+    ["promote", "promote", "promote a learner to a voter"],
+    ["demote", "demote", "demote a voter to a learner"],
   ] as const;
   for (const [name, change, description] of changes) {
     group
@@ -263,12 +263,12 @@ export function addClusterCommands(program: Command, streams: CliStreams): void 
   addMemberCommands(program, streams);
   program
     .command("leader")
-    .description("leadership")
+    .description("manage the leadership")
     .command("transfer [id-or-name]")
     .description("transfer leadership to a voter, or to the most advanced one")
     .action(actionOf(streams, transferLeader));
   program
     .command("hash")
-    .description("show the state hash of every endpoint; equal at equal index is equal state")
+    .description("show the state hash of every endpoint; hashes at the same index must be equal")
     .action(actionOf(streams, hash));
 }

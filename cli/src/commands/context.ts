@@ -20,12 +20,12 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
   const { flags, streams } = session;
   const file = readContexts(streams.env);
   if (!NAME.test(name)) {
-    throw new UsageError(`a context's name has letters, digits, ".", "_" and "-", got "${name}"`);
+    throw new UsageError(`a context's name may only contain letters, digits, ".", "_" and "-", got "${name}"`);
   }
   if (name === LOCAL_CONTEXT || Object.hasOwn(file.contexts, name)) {
-    throw new UsageError(`there is a context ${name} already: remove it first`);
+    throw new UsageError(`the context ${name} already exists: remove it first`);
   }
-  if (flags.endpoints === undefined) throw new UsageError("--endpoints is needed");
+  if (flags.endpoints === undefined) throw new UsageError("--endpoints is required");
   const context: Context = Object.fromEntries(
     contextFields.flatMap((field) => {
       const text = flags[field];
@@ -46,7 +46,7 @@ async function use(session: Session, [name = ""]: readonly string[]): Promise<vo
   const file = readContexts(env);
   const { endpoints = DEFAULT_ENDPOINTS } = findContext(file, name);
   writeContexts(env, { ...file, current: name === LOCAL_CONTEXT ? null : name });
-  await session.print({ name, endpoints }, `kv talks to ${name} now: ${endpoints}`);
+  await session.print({ name, endpoints }, `switched to the context ${name}: ${endpoints}`);
   const isOverridden = env["KV_ENDPOINTS"] !== undefined || env["KV_CONTEXT"] !== undefined;
   if (isOverridden)
     await session.note("but KV_ENDPOINTS or KV_CONTEXT is set and takes precedence");
@@ -73,7 +73,7 @@ async function show(session: Session, [given]: readonly string[]): Promise<void>
   const { env } = session.streams;
   const name = given ?? currentContext(session.flags, env);
   if (name === null) {
-    throw new UsageError("no context is used: --endpoints or KV_ENDPOINTS names the cluster");
+    throw new UsageError("no context is in use, because --endpoints or KV_ENDPOINTS is set");
   }
   const context = { endpoints: DEFAULT_ENDPOINTS, ...findContext(readContexts(env), name) };
   if (session.wantsDocuments) return await session.printDocument({ name, ...context });
@@ -91,10 +91,10 @@ async function remove(session: Session, [name = ""]: readonly string[]): Promise
 }
 
 export function addContextCommands(program: Command, streams: CliStreams): void {
-  const context = program.command("context").description("names for clusters");
+  const context = program.command("context").description("manage named clusters");
   context
     .command("add <name>")
-    .description("save --endpoints, --token-file, --ca-file and the like under a name")
+    .description("save --endpoints, --token-file, --ca-file and similar flags under a name")
     .addHelpText(
       "after",
       "\nExample:\n  kv context add prod --endpoints https://kv.example.com:5001 \\\n" +
@@ -103,12 +103,12 @@ export function addContextCommands(program: Command, streams: CliStreams): void 
     .action(actionOf(streams, add));
   context
     .command("use <name>")
-    .description('talk to this cluster from now on; "local" is the one of make run')
+    .description('switch to a context; "local" is the cluster that make run starts')
     .action(actionOf(streams, use));
   context.command("list").description("show all contexts").action(actionOf(streams, list));
   context
     .command("show [name]")
-    .description("show what a context says, or the current one")
+    .description("show the settings of a context (default: the current one)")
     .action(actionOf(streams, show));
   context
     .command("remove <name>")

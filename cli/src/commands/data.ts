@@ -150,8 +150,8 @@ async function showHistory(
       const entry = await client
         .get(key, at === null ? {} : { revision: at })
         .catch((error: unknown) => {
-          const isForgotten = error instanceof KVClientError && error.code === "REVISION_COMPACTED";
-          if (versions === 0 || !isForgotten) throw error;
+          const isCompacted = error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+          if (versions === 0 || !isCompacted) throw error;
           return null;
         });
       if (entry === null && versions === 0) {
@@ -175,17 +175,17 @@ async function showHistory(
 export function addDataCommands(program: Command, streams: CliStreams): void {
   program
     .command("export")
-    .description("print keys and values as JSON lines, all of one revision")
+    .description("print keys and values as JSON lines, all at the same revision")
     .option("--prefix <prefix>", "keys that start with this")
     .option("--start <key>", "first key of a range")
-    .option("--end <key>", "end of a range; not exported itself")
+    .option("--end <key>", "end of a range (exclusive)")
     .option("--revision <n>", "as of this revision")
     .option("--include-leased", "also keys that have a lease; an import makes them permanent")
     .option("--from-line <n>", "with --revision: continue an export that failed")
     .action(actionOf(streams, exportKeys));
   program
     .command("import")
-    .description("write the keys of a kv export from standard input, and keep all others")
+    .description("import the output of kv export from standard input; other keys are kept")
     .option("--from-line <n>", "continue an import that failed")
     .action(actionOf(streams, importKeys));
   program

@@ -24,7 +24,7 @@ async function runEditor(path: string, env: Readonly<NodeJS.ProcessEnv>): Promis
   const editor = env["VISUAL"] ?? env["EDITOR"] ?? "vi";
   const child = spawn("sh", ["-c", `${editor} "$1"`, "sh", path], { stdio: "inherit", env });
   const [code] = await once(child, "exit");
-  if (code !== 0) throw new Error(`${editor} ended with ${code}; nothing was changed`);
+  if (code !== 0) throw new Error(`${editor} exited with ${code}; nothing was changed`);
 }
 
 /** Editors end a file with a line break of its kind, which most values don't have. */
@@ -40,7 +40,7 @@ async function readText(path: string): Promise<string> {
   throw new Error("the editor didn't save UTF-8; nothing was changed");
 }
 
-/** null: somebody else has changed the key. */
+/** Returns null if another client has changed the key. */
 async function store(
   client: KVStoreClient,
   key: string,
@@ -77,7 +77,7 @@ async function edit(session: Session, [key = ""]: readonly string[]): Promise<vo
         const now = await client.get(key);
         await session.note(`${key} was changed meanwhile:`);
         await printDiff(session, text, now === null ? null : textOf(now.value));
-        throw new ConditionFailedError("nothing was overwritten; edit the key again to add yours");
+        throw new ConditionFailedError("nothing was overwritten; edit the key again to reapply your change");
       }
       isKept = false;
       const verb = before === null ? "created" : "updated";
@@ -92,7 +92,7 @@ async function edit(session: Session, [key = ""]: readonly string[]): Promise<vo
 export function addEditCommand(program: Command, streams: CliStreams): void {
   program
     .command("edit <key>")
-    .description("open a value in $EDITOR; a change by others is shown and never overwritten")
+    .description("edit a value in $EDITOR; a concurrent change is shown, never overwritten")
     .addHelpText("after", "\nExample:\n  EDITOR=nano kv edit app/config.json")
     .action(actionOf(streams, edit));
 }

@@ -1,4 +1,4 @@
-/** `kv count tree diff`: a look at many keys, or at one over time. */
+/** `kv count tree diff`: count and browse keys, and compare two versions of one. */
 
 import type { KVStoreClient, ListOptions } from "@kvcluster/client";
 import { textOf } from "@kvcluster/client/internal";
@@ -128,7 +128,7 @@ export async function printDiff(
 ): Promise<void> {
   const { diffLines, withContext } = await import("../output/line-diff.ts");
   for (const line of withContext(diffLines(before, after ?? ""))) {
-    // Whoever wrote the value must not command the terminal.
+    // A value must not send commands to the terminal.
     const text = escapeControls(line?.text ?? "");
     if (line === null) await session.printLine(session.paint("dim", "…"));
     else if (line.type === "same") await session.printLine(`  ${text}`);

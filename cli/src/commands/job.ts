@@ -102,7 +102,7 @@ function send(pid: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 /**
- * Kills the command if this process dies without a word: nothing would renew its lock any more.
+ * Kills the command if this process is killed, because nothing would renew its lock.
  * @param target a PID, or the negative ID of a group
  */
 function startWatchdog(target: number): ChildProcess {

@@ -1,4 +1,4 @@
-/** `kv put get delete list cas batch compact`: everything about keys. */
+/** `kv put`, `get`, `delete`, `list`, `watch`, `cas`, `batch`, `txn` and `compact`. */
 
 import type {
   Entry,
@@ -149,10 +149,10 @@ function rangeToDelete(flags: DeleteFlags): RangeToDelete | null {
   if (prefix !== undefined) forms.push({ prefix });
   if (start !== undefined && end !== undefined) forms.push({ start, end });
   else if (start !== undefined || end !== undefined) {
-    throw new UsageError("--start and --end belong together; a range delete has no open end");
+    throw new UsageError("--start and --end must be used together: a range delete needs both bounds");
   }
   if (forms.length > 1)
-    throw new UsageError("--prefix, --start/--end and --all exclude each other");
+    throw new UsageError("--prefix, --start/--end and --all are mutually exclusive");
   return forms[0] ?? null;
 }
 
@@ -272,7 +272,7 @@ async function transact(session: Session, words: readonly string[]): Promise<voi
 async function compact(session: Session, [revision = ""]: readonly string[]): Promise<void> {
   const wanted = parseCount(revision, "the revision");
   const response = await session.withClient((client) => client.compact(wanted));
-  await session.print(response, `history before revision ${response.compactRevision} is forgotten`);
+  await session.print(response, `history before revision ${response.compactRevision} was compacted`);
 }
 
 function addWrites(program: Command, streams: CliStreams): void {
@@ -283,7 +283,7 @@ function addWrites(program: Command, streams: CliStreams): void {
     .option("--if-revision <n>", "only if the key's revision is n")
     .option("--if-absent", "only if the key does not exist")
     .option("--if-exists", "only if the key exists")
-    .option("--lease <id>", 'delete the key with this lease; "kept": with the one that it has')
+    .option("--lease <id>", 'attach the key to a lease; "kept" keeps its current one')
     .option("--ttl <time>", "delete the key after this time")
     .action(actionOf(streams, put));
   program
@@ -291,9 +291,9 @@ function addWrites(program: Command, streams: CliStreams): void {
     .description("delete a key, or every key of --prefix, --start/--end or --all")
     .option("--prefix <prefix>", "every key that starts with this")
     .option("--start <key>", "first key of a range")
-    .option("--end <key>", "end of a range; not deleted itself")
+    .option("--end <key>", "end of a range (exclusive)")
     .option("--all", "every key of the store")
-    .option("--yes", "delete a range without asking on a terminal")
+    .option("--yes", "don't ask before deleting a range")
     .option("--if-revision <n>", "only if the key's revision is n")
     .action(actionOf(streams, deleteKeys));
   program
@@ -319,25 +319,25 @@ function addReads(program: Command, streams: CliStreams): void {
     .command("get <key>")
     .description("print a value, byte for byte; --json shows its revisions too")
     .option("--revision <n>", "as of this revision")
-    .option("--stale", "without asking the leader; the data may be outdated")
+    .option("--stale", "read from the node's own state, which may be outdated")
     .action(actionOf(streams, get));
   program
     .command("list")
-    .description("print keys and values in key order, all of one revision")
+    .description("print keys and values in key order, all at the same revision")
     .option("--prefix <prefix>", "keys that start with this")
     .option("--start <key>", "first key of a range")
-    .option("--end <key>", "end of a range; not listed itself")
+    .option("--end <key>", "end of a range (exclusive)")
     .option("--limit <n>", "at most n keys")
     .option("--keys-only", "without the values")
     .option("--revision <n>", "as of this revision")
-    .option("--stale", "without asking the leader; the data may be outdated")
+    .option("--stale", "read from the node's own state, which may be outdated")
     .action(actionOf(streams, list));
   program
     .command("watch [key]")
     .description("print changes as they happen: revision, put or delete, key, value")
     .option("--prefix <prefix>", "keys that start with this")
     .option("--start <key>", "first key of a range")
-    .option("--end <key>", "end of a range; not watched itself")
+    .option("--end <key>", "end of a range (exclusive)")
     .option("--revision <n>", "start at this revision instead of the next one")
     .option("--previous", "with --json: also the value before the change")
     .action(actionOf(streams, watch));

@@ -39,14 +39,14 @@ export function addBenchCommand(program: Command, streams: CliStreams): void {
   const bench = lazily(async () => (await import("./bench.ts")).bench);
   program
     .command("bench")
-    .description("measure how fast the cluster writes and reads; others wait longer meanwhile")
+    .description("measure write and read performance; this slows down other clients")
     .option("--time <time>", "time limit for puts, and again for gets", "5s")
     .option("--count <n>", "at most n requests of each kind", "100000")
     .option("--bytes <n>", "write at most n bytes", "67108864")
-    .option("--clients <n>", "requests at the same time", "32")
-    .option("--size <bytes>", "of a value", "256")
-    .option("--yes", "without asking on a terminal")
-    .addHelpText("after", "\nExample:\n  kv bench --clients 1       latency without a queue")
+    .option("--clients <n>", "concurrent requests", "32")
+    .option("--size <bytes>", "size of each value", "256")
+    .option("--yes", "don't ask for confirmation")
+    .addHelpText("after", "\nExample:\n  kv bench --clients 1       latency without queueing")
     .action(actionOf(streams, bench));
 }
 
@@ -74,7 +74,7 @@ export function addCopyEtcdCommand(program: Command, streams: CliStreams): void 
     .option("--follow", "then copy changes as they happen, until Ctrl-C")
     .option("--delete-others", "delete keys that only the target has")
     .option("--from-user-file <file>", "NAME:PASSWORD for the source")
-    .option("--from-ca-file <file>", "certificate authorities of the source, PEM")
+    .option("--from-ca-file <file>", "CA certificates of the source, PEM")
     .option("--from-cert-file <file>", "client certificate for the source, PEM")
     .option("--from-key-file <file>", "its private key, PEM")
     .option("--to-user-file <file>", "NAME:PASSWORD, for an etcd instead of a KVCluster")

@@ -68,7 +68,7 @@ async function renewUntil(
 ): Promise<void> {
   let timeoutMs: number | null = null;
   while (!signal.aborted) {
-    // Until its time is over, the client tries again by itself.
+    // The client retries until the lease expires.
     const options = timeoutMs === null ? { signal } : { signal, timeoutMs };
     const renewal = client.leases.renew(id, options);
     const { remainingMs } = await renewal.catch((error: unknown) => {
@@ -113,25 +113,25 @@ async function showOne(session: Session, [id = ""]: readonly string[]): Promise<
 export function addLeaseCommands(program: Command, streams: CliStreams): void {
   const lease = program
     .command("lease")
-    .description("leases, whose keys are deleted when they expire");
+    .description("manage leases, whose keys are deleted when they expire");
   lease
     .command("grant")
     .description("create a lease and print its ID, for kv put --lease")
-    .requiredOption("--ttl <time>", "how long it lasts unless it's renewed")
+    .requiredOption("--ttl <time>", "time to live, unless the lease is renewed")
     .action(actionOf(streams, grant));
   lease
     .command("keep-alive [id]")
-    .description("renew a lease until Ctrl-C; with --ttl a new one, which ends with this command")
-    .option("--ttl <time>", "create a lease that lasts so long if this process is killed")
+    .description("renew a lease until Ctrl-C; --ttl creates one and revokes it on exit")
+    .option("--ttl <time>", "create a lease with this time to live")
     .option("--once", "renew it once")
     .action(actionOf(streams, keepAlive));
   lease
     .command("revoke <id>")
-    .description("end a lease and delete its keys")
+    .description("revoke a lease and delete its keys")
     .action(actionOf(streams, revoke));
   lease
     .command("list")
-    .description("list all leases; needs the verb admin")
+    .description("list all leases; needs admin")
     .action(actionOf(streams, list));
   lease
     .command("show <id>")

@@ -25,8 +25,8 @@ const EXPLAIN_AFTER_MS = 2_000;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 /**
- * Runs a task that gets the signals which ask this process to end. They don't end it before the
- * task has cleaned up, however often they come.
+ * Runs a task that handles the termination signals. However often they arrive, the process doesn't
+ * exit before the task has cleaned up.
  */
 export async function withStops(task: (stops: Stops) => Promise<void>): Promise<void> {
   const stops: Stops = { isAsked: new AbortController(), pass: () => undefined };
@@ -164,17 +164,17 @@ export function assertSeparated(command: Command, args: readonly string[]): void
 }
 
 export function addLockCommands(program: Command, streams: CliStreams): void {
-  const ttl = ["--ttl <time>", "how long it's held if this process is killed", "10000"] as const;
+  const ttl = ["--ttl <time>", "how long it stays held if this process is killed", "10000"] as const;
   program
     .command("lock <name> <command...>")
-    .description("run a command while no other holder of the lock does: kv lock NAME -- COMMAND …")
+    .description("run a command while holding a lock: kv lock NAME -- COMMAND …")
     .option(...ttl)
     .action(actionOf(streams, lockAndRun));
   program
     .command("elect <name> [command...]")
-    .description("run a command while this process leads: kv elect NAME -- COMMAND …")
+    .description("run a command while this process is the leader: kv elect NAME -- COMMAND …")
     .option(...ttl)
-    .option("--value <text>", "value that others see while this process leads", hostname())
-    .option("--observe", "show who leads, and each new leader, instead of running a command")
+    .option("--value <text>", "value to publish as the leader", hostname())
+    .option("--observe", "print the leader and each change of it instead of running a command")
     .action(actionOf(streams, electAndRun));
 }

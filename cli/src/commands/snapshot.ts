@@ -59,7 +59,7 @@ function inputOf({ stdin }: ChildProcess): Writable {
   return stdin;
 }
 
-/** Runs the node's program. @returns the document that it prints */
+/** Runs the node's snapshot tool. @returns the document that it prints */
 export async function runSnapshotTool(
   session: Session,
   words: readonly string[],
@@ -103,7 +103,7 @@ function salvage(
 }
 
 export function addSnapshotCommands(program: Command, streams: CliStreams): void {
-  const group = program.command("snapshot").description("backups");
+  const group = program.command("snapshot").description("save, verify and restore backups");
   group
     .command("save <file>")
     .description('write a consistent copy of the whole store to a file; "-": standard output')
@@ -112,7 +112,7 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
   const tools = [
     ["inspect", 'check a backup and show what it contains; "-": standard input'],
     ["verify", "check a backup and decrypt every value (--key-ring FILE)"],
-    ["restore", "make a blank node the first member of a new cluster (--config NODE.yaml)"],
+    ["restore", "start a new cluster from a backup, on an empty node (--config NODE.yaml)"],
   ] as const;
   for (const [name, description] of tools) {
     group

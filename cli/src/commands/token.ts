@@ -36,7 +36,7 @@ async function token(
   flags: TokenFlags,
 ): Promise<void> {
   const secretFile = session.flags.secretFile ?? session.streams.env["KV_SECRET_FILE"];
-  if (secretFile === undefined) throw new UsageError("--secret-file is needed to make a token");
+  if (secretFile === undefined) throw new UsageError("--secret-file is required to create a token");
   const { subject, issuer, audience } = flags;
   for (const [name, text] of Object.entries({ subject, issuer, audience })) {
     assertNamed(`--${name}`, text);
@@ -58,16 +58,16 @@ export function addTokenCommand(program: Command, streams: CliStreams): void {
   const collect = (prefix: string, before: readonly string[] = []): string[] => [...before, prefix];
   program
     .command("token")
-    .description("make a token from the cluster's secret (--secret-file)")
+    .description("create a token from the cluster's secret (--secret-file)")
     .option(
       "--prefix <prefix>",
-      "keys that it allows; may be repeated (default: every key)",
+      "prefix of the keys that it can access; may be repeated (default: every key)",
       collect,
     )
     .option("--verbs <verbs>", `any of ${verbs.join(",")}`, "read,write")
     .option("--ttl <time>", "how long it is valid: 90s, 15m, 12h, 30d", "1h")
     .option("--subject <name>", "subject of the token, for logs and policies", "kv")
-    .option("--issuer <name>", "as the nodes expect it (default: kvcluster)")
-    .option("--audience <name>", "as the nodes expect it (default: kvcluster)")
+    .option("--issuer <name>", "the issuer that the nodes expect (default: kvcluster)")
+    .option("--audience <name>", "the audience that the nodes expect (default: kvcluster)")
     .action(actionOf(streams, token));
 }

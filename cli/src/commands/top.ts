@@ -1,4 +1,4 @@
-/** `kv top`: the members and how fast the store changes, again and again until Ctrl-C. */
+/** `kv top`: shows the members and the write rate, and refreshes them until Ctrl-C. */
 
 import { pause } from "@kvcluster/client/internal";
 import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
@@ -10,7 +10,7 @@ import { withStops } from "./lock.ts";
 
 export interface Sample {
   readonly atMs: number;
-  /** How long the two questions took, one after the other. */
+  /** Total time of the two status requests. */
   readonly latencyMs: number;
   readonly cluster: ClusterStatus;
   readonly node: NodeStatus;
@@ -89,7 +89,7 @@ async function top(session: Session, _words: readonly string[], flags: TopFlags)
 export function addTopCommand(program: Command, streams: CliStreams): void {
   program
     .command("top")
-    .description("show the members and how fast the store changes, until Ctrl-C")
+    .description("show the members and the write rate, until Ctrl-C")
     .option("--interval <time>", "time between updates: 2s, 1m", "2s")
     .option("--count <n>", "stop after n updates")
     .addHelpText("after", "\nExample:\n  kv top --interval 10s")

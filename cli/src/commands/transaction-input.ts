@@ -50,7 +50,7 @@ function takeOperator(words: Words): ComparisonOperator {
   const word = words.take();
   const operator = operators.find((one) => one === word);
   if (operator !== undefined) return operator;
-  throw new UsageError(`want one of ${operators.join(" ")} at ${JSON.stringify(word)}`);
+  throw new UsageError(`expected one of ${operators.join(" ")} at ${JSON.stringify(word)}`);
 }
 
 function takeCondition(words: Words): TransactionCondition {
@@ -106,7 +106,7 @@ export function parseTransactionWords(list: readonly string[], prefix = ""): Tra
   if (!words.skip("do")) throw new UsageError(`a transaction needs "do"; ${GRAMMAR}`);
   const operations = takeOperations(words);
   const otherwise = words.skip("else") ? takeOperations(words) : [];
-  if (words.next !== undefined) throw new UsageError(`"else" comes twice; ${GRAMMAR}`);
+  if (words.next !== undefined) throw new UsageError(`"else" appears twice; ${GRAMMAR}`);
   return { if: conditions, do: operations, else: otherwise };
 }
 

@@ -36,7 +36,7 @@ function parseUrls(text: string, name: string): readonly string[] {
 async function readTls(flags: CopyFlags): Promise<TlsSettings> {
   const { fromCaFile, fromCertFile, fromKeyFile } = flags;
   if ((fromCertFile === undefined) !== (fromKeyFile === undefined)) {
-    throw new UsageError("--from-cert-file and --from-key-file need each other");
+    throw new UsageError("--from-cert-file and --from-key-file must be used together");
   }
   const files = { ca: fromCaFile, cert: fromCertFile, key: fromKeyFile };
   const read = Object.entries(files).map(async ([name, path]) =>

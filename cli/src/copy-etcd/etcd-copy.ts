@@ -82,7 +82,7 @@ export class EtcdCopy {
     throw new Error("the source has no such keys, and --delete-others would delete the target's");
   }
 
-  /** Makes the target what the source is now, and shows with a second look that it is. */
+  /** Makes the target equal to the source's current revision, and verifies it in a second pass. */
   async synchronize(): Promise<Compared> {
     let changed = 0;
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
@@ -107,7 +107,7 @@ export class EtcdCopy {
   }
 
   /**
-   * Repeats the source's changes until the signal fires, or until it has compacted the next one.
+   * Replays the source's changes until the signal fires, or until it has compacted the next one.
    * @param after revision of the last change that the target has
    */
   async follow(
@@ -118,7 +118,7 @@ export class EtcdCopy {
     const { source, range } = this.#options;
     let last: bigint | null = after;
     while (last !== null && !signal.aborted) {
-      // Fails if the source can't be reached, and signs in again.
+      // Fails if the source can't be reached, and authenticates again.
       const newest = await newestRevision(source, range);
       // A source that was restored has other changes with the same revisions.
       if (newest < last) return;

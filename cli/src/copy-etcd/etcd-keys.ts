@@ -12,7 +12,7 @@ import {
 import { show } from "../session.ts";
 import { type EtcdClient, EtcdError } from "./etcd-client.ts";
 
-/** A page is meant to have about so many bytes. How many keys that is, the page before tells. */
+/** Target size of a page. The number of keys is estimated from the previous page. */
 const PAGE_BYTES = 1024 * 1024;
 /** The next keys may have the longest values, and etcd has a whole page in memory. */
 const PAGE_KEYS_MAX = 500;
@@ -176,7 +176,7 @@ function explain(error: unknown, writes: readonly Write[]): unknown {
   return new EtcdError(error.status, `${error.message}: ${keys}`, { cause: error });
 }
 
-/** Writes in as few transactions as there can be. What belongs together stays so if it fits. */
+/** Writes in as few transactions as possible. Changes of one revision stay together if they fit. */
 export class Writer {
   readonly #client: EtcdClient;
   readonly #copyLease: (id: bigint) => Promise<boolean>;

@@ -14,9 +14,9 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { type EtcdClient, EtcdError } from "./etcd-client.ts";
 
-/** Calls at a time. */
+/** Concurrent calls. */
 const CALLS_MAX = 32;
-/** A copy is renewed when this part of its time is over. */
+/** A copy is renewed after this share of its TTL. */
 const RENEWED_AFTER = 1 / 3;
 
 interface Copy {
@@ -70,7 +70,7 @@ export class LeaseCopies {
     await forEach(due, (one) => this.#renewOne(one, nowMs));
   }
 
-  /** Ends the copies whose originals have ended, with their keys. */
+  /** Revokes the copies of leases that have expired in the source. */
   async revokeEnded(): Promise<void> {
     const unsure = [...this.#copies].filter(([, { isUnsure }]) => isUnsure);
     await forEach(unsure, async ([id, copy]) => {

@@ -48,7 +48,7 @@ async function openConsole(
     openAny({ ...cluster, pods }, async (pod) => {
       const socket = await forwards.connect(kubectl, pod, NODE_PORT);
       const ready = cluster.hasTls ? await secure(socket, hostOf(cluster, pod), tls) : socket;
-      // Else each request would wait for those that are away.
+      // Otherwise each request would wait for the unreachable pods.
       pods = [pod, ...pods.filter((other) => other !== pod)];
       return ready;
     });
@@ -69,7 +69,7 @@ async function openConsole(
       },
     });
     await server.open();
-    await session.note("Ctrl-C ends the connection.");
+    await session.note("Ctrl-C closes the connection.");
     if (!signal.aborted) await once(signal, "abort");
   });
 }
@@ -84,7 +84,7 @@ export function addConsoleCommand(program: Command, { streams, forwards }: Plugi
     .command("console")
     .description("open the web console in the browser, signed in, until Ctrl-C")
     .summary("open the web console, signed in")
-    .option("--no-open", "only print the link: others on this machine see what a browser is given")
+    .option("--no-open", "only print the link: other users of this machine can see a browser's arguments")
     .action(
       actionOf<ConsoleFlags>(streams, (session, words, flags) =>
         openConsole(session, words, { flags, forwards }),

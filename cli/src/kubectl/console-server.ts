@@ -1,6 +1,6 @@
 /**
- * The web console of a store on this machine: passes requests on to a node, and lets whoever has
- * the link sign in without a token to copy. The console does the rest as with `make run`.
+ * Serves a store's web console on this machine: forwards requests to a node, and signs in anyone
+ * who has the one-time link. The console handles the link as it does with `make run`.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";

@@ -19,9 +19,9 @@ export interface KubeFlags {
 const REQUEST_SECONDS_MAX = 30;
 /** With the time that a browser may take to sign somebody in. */
 const RUN_MS_MAX = 300_000;
-/** Usually it has a response by then. */
+/** kubectl usually responds within this time. */
 const SILENT_MS = 3_000;
-/** What an ended process has said is read by then. */
+/** How long the output of a process is read after it has exited. */
 const LAST_WORDS_MS = 1_000;
 const OUTPUT_BYTES_MAX = 268_435_456;
 
@@ -40,7 +40,7 @@ export class Kubectl {
     this.#streams = streams;
   }
 
-  /** @returns what it prints @throws with what it says */
+  /** @returns its standard output @throws Error with its standard error */
   async run(...args: readonly string[]): Promise<string> {
     return await this.#run(args, null);
   }
@@ -72,7 +72,7 @@ export class Kubectl {
     }
   }
 
-  /** It may wait for somebody who has to sign in, and says where. */
+  /** kubectl may wait for the user to sign in, and prints the instructions. */
   #showWhatTakesLong({ stderr }: ChildProcess): () => void {
     const { stderr: terminal } = this.#streams;
     if (terminal.isTTY !== true) return () => {};
@@ -106,7 +106,7 @@ export class Kubectl {
 const AWAY =
   /Unable to connect|connection to the server|i\/o timeout|\((ServiceUnavailable|\w*Timeout)\)/;
 
-/** In the words of kubectl, with an exit code of `kv`. */
+/** Converts kubectl's message to an error with an exit code of `kv`. */
 export function toError(message: string, cause?: unknown): Error {
   if (Object(cause).code === "ENOENT") return new Error("kubectl isn't in PATH", { cause });
   if (message.includes("(NotFound)")) return new NotFoundError(message, { cause });

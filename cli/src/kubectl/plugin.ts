@@ -23,14 +23,14 @@ Examples:
   kubectl kv get store greeting -n shop
   kubectl kv list store --prefix users/
   kubectl kv console store              the web console, signed in
-  kubectl kv restart store              one pod after the other, the leader last
+  kubectl kv restart store              one pod at a time, the leader last
   kubectl kv backup store store.kvsnap
   kubectl kv recover store              after a majority of the volumes is lost
-  kubectl kv support-bundle store       what others need to help, no secrets
+  kubectl kv support-bundle store       diagnostics, without secrets
 
-The rights: get of kvclusters, create of pods/portforward, and get of the Secret
+Required rights: get kvclusters, create pods/portforward, and get the Secret
 NAME-auth. Without the Secret, --service-account NAME uses the rights that
-spec.auth.policies gives an account. It needs create of serviceaccounts/token.`;
+spec.auth.policies gives an account, and requires create serviceaccounts/token.`;
 
 /** Commands that find the KVCluster by themselves. */
 const ownCommands: ReadonlySet<string> = new Set([
@@ -49,18 +49,18 @@ class PluginCommand extends Command {
 
 export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson = false): Command {
   const program = new PluginCommand("kubectl kv")
-    .description("Talk to a KVCluster through the API server, by its name.")
+    .description("Manage a KVCluster through the Kubernetes API server.")
     .usage(`[options] <command> <${CLUSTER_ARGUMENT}> ...`)
     .option("-n, --namespace <name>", "the KVCluster's namespace")
     .option("--context <name>", "the context of the kubeconfig")
     .option("--kubeconfig <file>", "the kubeconfig")
     .option("--as <user>", "the user to impersonate")
-    .option("--service-account <name>", "whose rights in the store to use")
+    .option("--service-account <name>", "use this service account's rights in the store")
     .addHelpText("after", `${EXAMPLES}\n${EXIT_CODES_HELP}`);
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   const parts = { streams, forwards };
-  program.commandsGroup("Only here:");
+  program.commandsGroup("Kubernetes:");
   program
     .command("backup <file>")
     .description('write a consistent copy of the whole store to a file; "-": standard output')
@@ -88,7 +88,7 @@ export async function runPlugin(args: readonly string[], streams: CliStreams): P
   await using forwards = new PodForwards();
   const kill = (): void => forwards.kill();
   const stop = (signal: NodeJS.Signals): void => {
-    // Who else listens, such as `kv lock`, still has something to do and then ends by itself.
+    // Another listener, such as that of `kv lock`, cleans up and then exits by itself.
     if (process.listenerCount(signal) > 1) return;
     kill();
     process.off(signal, stop);

@@ -1,6 +1,6 @@
 /**
  * Connections to pods through the API server: one `kubectl port-forward` for each pod and port that
- * is asked for, started when it's needed and again after the pod was away.
+ * is used. It starts on demand, and again after the pod was unreachable.
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -11,9 +11,9 @@ import { type Kubectl, toError } from "./kubectl.ts";
 const OPEN_MS_MAX = 20_000;
 /** Until then, a pod that can't be reached isn't tried again: each try is a process. */
 const RETRY_MS = 1_000;
-/** What ends is told so again after this: it may have started another process meanwhile. */
+/** The signal is repeated after this time, because the process may have started a child. */
 const AGAIN_MS = 100;
-/** What kubectl says when it fails is a line or two. */
+/** kubectl's error messages are a line or two. */
 const ERROR_CHARS_MAX = 10_000;
 
 interface Forward {
@@ -34,7 +34,7 @@ function end(child: ChildProcess): void {
     process.kill(-child.pid, "SIGTERM");
   } catch {
     child.kill();
-    // Whoever else has them doesn't belong to it.
+    // A process that still holds the pipes isn't part of the group.
     child.stdout?.destroy();
     child.stderr?.destroy();
   }
@@ -103,7 +103,7 @@ export class PodForwards implements AsyncDisposable {
   }
 }
 
-/** It says where it listens, or why it can't. */
+/** kubectl prints the port that it listens on, or an error. */
 async function readPort(child: ChildProcess): Promise<number> {
   const { stdout, stderr } = child;
   if (stdout === null || stderr === null) throw new Error("kubectl was started without pipes");
@@ -114,7 +114,7 @@ async function readPort(child: ChildProcess): Promise<number> {
   });
   return await new Promise<number>((resolve, reject) => {
     const timer = setTimeout(() => {
-      reject(new Error(`kubectl port-forward: nothing within ${OPEN_MS_MAX} ms. ${failed}`));
+      reject(new Error(`kubectl port-forward: no response within ${OPEN_MS_MAX} ms. ${failed}`));
     }, OPEN_MS_MAX);
     stdout.setEncoding("utf8").on("data", (text: string) => {
       said = (said + text).slice(-ERROR_CHARS_MAX);
@@ -130,7 +130,7 @@ async function readPort(child: ChildProcess): Promise<number> {
     // Not "exit": what it said may still be in the pipe.
     child.once("close", (code) => {
       clearTimeout(timer);
-      reject(toError(failed.trim() || `kubectl port-forward ended with ${code}`));
+      reject(toError(failed.trim() || `kubectl port-forward exited with ${code}`));
     });
   });
 }

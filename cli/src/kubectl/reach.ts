@@ -1,6 +1,6 @@
 /**
- * Finds a KVCluster by its name, and connects to its nodes with a token. What makes the token stays
- * in memory: the Secret of administrators, or what the API server says for a service account.
+ * Finds a KVCluster by its name and connects to its nodes. The credentials stay in memory: the
+ * administrators' Secret, or a token that the API server issues for a service account.
  */
 import type { Auth, ClientLimits, TlsSettings } from "@kvcluster/client";
 import { KVClientError, withoutLineBreak } from "@kvcluster/client/internal";
@@ -32,14 +32,14 @@ export interface KVCluster {
   readonly clusterId: string | null;
   readonly audience: string;
   readonly hasTls: boolean;
-  /** Its pods are to take plain HTTP, too. */
+  /** Whether its pods should also accept plain HTTP. */
   readonly isChanging: boolean;
-  /** Why no pod restarts now; null: nothing keeps the operator from it. */
+  /** What keeps the operator from restarting pods, or null if nothing does. */
   readonly pausedBy: string | null;
 }
 
 export const NODE_PORT = 5000;
-/** A connection takes a process and the API server. A pod that is away is given up in seconds. */
+/** A connection needs a process and the API server. An unreachable pod fails within seconds. */
 const limits: Partial<ClientLimits> = {
   ...{ timeoutMs: 30_000, readAttemptTimeoutMs: 15_000, probeTimeoutMs: 5_000 },
   attemptsMax: 8,
@@ -50,7 +50,7 @@ const RESOURCE = "kvclusters.kvcluster.io";
 
 export interface FoundCluster {
   readonly cluster: KVCluster;
-  /** With its context and namespace: somebody may choose others meanwhile. */
+  /** Pinned to a context and a namespace, because the kubeconfig may change in the meantime. */
   readonly flags: PluginFlags;
   readonly kubectl: Kubectl;
 }
@@ -104,7 +104,7 @@ async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
   }
 }
 
-/** Whoever may write the status mustn't choose arguments of kubectl, or paths on this machine. */
+/** A user who can write the status must not control kubectl's arguments or local paths. */
 function isPodName(text: string): boolean {
   return /^[a-z0-9][a-z0-9.-]*$/.test(text);
 }
@@ -144,7 +144,7 @@ export async function keepFresh(ask: () => Promise<string>): Promise<() => Promi
   return async () => {
     if (Date.now() - askedAtMs < TOKEN_MS) return token;
     askedAtMs = Date.now();
-    // The old one is good for longer than the API server is usually away.
+    // The old token outlasts a typical outage of the API server.
     token = await ask().catch(() => token);
     return token;
   };
@@ -176,10 +176,10 @@ export async function findAuth(
 const TOKEN_ADVICE =
   "--service-account needs the right to create serviceaccounts/token for this account.";
 const SECRET_ADVICE =
-  "Whoever may read this Secret is an administrator of the store. Otherwise, --service-account " +
+  "Anyone who can read this Secret is an administrator of the store. Otherwise, --service-account " +
   "NAME uses the rights that spec.auth.policies gives to a service account.";
 
-const TLS_ADVICE = "Whoever uses a store with TLS needs to get this ConfigMap.";
+const TLS_ADVICE = "A store with TLS requires the right to get this ConfigMap.";
 
 function explain(advice: string) {
   return (error: unknown) => {
@@ -235,7 +235,7 @@ export async function reachCluster(
   };
 }
 
-/** One way in is enough, and the first failure says why there is none. */
+/** One reachable pod is enough. If there is none, the first error is reported. */
 export async function openAny<T>(
   { name, namespace, pods }: KVCluster,
   open: (pod: string) => Promise<T>,

@@ -220,7 +220,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
 /** A second run follows the recovery that is under way, and can make it skip more members. */
 async function resume(recovery: Recovery, restore: Restore): Promise<string | null> {
   const { session, kubectl, flags, skipped } = recovery;
-  await session.note(`KVRestore ${restore.name} is already under way`);
+  await session.note(`KVRestore ${restore.name} is already in progress`);
   if (flags.dryRun === true) return null;
   const added = skipped.filter((name) => !restore.skipMembers.includes(name));
   if (added.length === 0) return restore.name;

@@ -1,6 +1,6 @@
 /**
- * Takes secrets out of what a support bundle has: those that are known, and whatever looks like
- * one. Rather too much than too little. Pure.
+ * Removes secrets from a support bundle: the known ones, and anything that looks like one. In
+ * doubt, it removes too much. Pure.
  */
 
 const REMOVED = "[removed]";

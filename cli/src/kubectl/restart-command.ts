@@ -1,4 +1,4 @@
-/** `kubectl kv restart`: new pods, one after the other; the operator decides when each may go. */
+/** `kubectl kv restart`: a rolling restart. The operator decides when each pod is replaced. */
 import { setTimeout as pause } from "node:timers/promises";
 import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
@@ -16,18 +16,18 @@ export interface Roll {
   readonly isDone: boolean;
 }
 
-/** How far a StatefulSet is. Pure. */
+/** The progress of a StatefulSet's rollout. Pure. */
 export function rollOf(statefulSet: unknown): Roll {
   const { metadata, spec, status = {} } = Object(statefulSet);
   const pods = Number(spec?.replicas ?? 1);
-  // Until the change was seen, the stats are of the pods as they were.
+  // Until the controller has observed the change, the counts describe the old pods.
   const isSeen = Number(status.observedGeneration ?? 0) >= Number(metadata?.generation ?? 0);
   const restarted = isSeen ? Number(status.updatedReplicas ?? 0) : 0;
   const ready = Number(status.readyReplicas ?? 0);
   return { pods, restarted, ready, isDone: isSeen && restarted === pods && ready === pods };
 }
 
-/** null: the API server is away, as while it's upgraded. */
+/** Returns null if the API server is unreachable, such as during its upgrade. */
 async function look(kubectl: Kubectl, name: string): Promise<Roll | null> {
   try {
     return rollOf(await kubectl.get("statefulset", name));
@@ -54,7 +54,7 @@ async function restart(
   const waitMs = flags.wait === false ? 0 : parseDuration(flags.wait, "--wait") * 1_000;
   const { cluster, kubectl } = await findCluster(name, session.flags, session.streams);
   const { namespace, pausedBy } = cluster;
-  // Somebody else's may have taken the name, and the operator leaves that alone.
+  // The name may belong to a StatefulSet that the operator doesn't own.
   const owners = "--output=jsonpath={.metadata.ownerReferences[*].kind}";
   if (!(await kubectl.run("get", "statefulset", name, owners)).includes("KVCluster")) {
     throw new Error(`the StatefulSet ${name} isn't this KVCluster's, so nothing was restarted`);
@@ -90,9 +90,9 @@ async function restart(
 export function addRestartCommand(program: Command, { streams }: PluginParts): void {
   program
     .command("restart")
-    .description("restart all pods, one after the other and the leader last, as an upgrade does")
+    .description("restart all pods one at a time, the leader last")
     .summary("restart the pods, one by one")
     .option("--wait <time>", "how long to wait until all are back: 90s, 15m", "30m")
-    .option("--no-wait", "return at once")
+    .option("--no-wait", "don't wait")
     .action(actionOf(streams, restart));
 }

@@ -1,6 +1,6 @@
 /**
- * `kubectl kv support-bundle`: one file with what others need to help. What can't be had is
- * listed, since a cluster in trouble is the usual case. What looks like a secret is removed.
+ * `kubectl kv support-bundle`: collects diagnostics in one file and redacts secrets. It lists what
+ * it couldn't collect instead of failing, because the cluster is usually unhealthy.
  */
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -113,7 +113,7 @@ function logsOf({ kubectl, pods }: Collection): Record<string, Contents> {
   );
 }
 
-/** It may run in any namespace, which not everybody may look into. */
+/** The operator may run in any namespace, and the user may not have access to all of them. */
 async function operatorLogs({ kubectl }: Collection): Promise<string> {
   const selector = "--selector=app.kubernetes.io/name=kvcluster-operator";
   const { items } = Object(await kubectl.get("pods", "--all-namespaces", selector));
@@ -136,7 +136,7 @@ async function readMetrics({ kubectl, forwards }: Collection, pod: string): Prom
   });
 }
 
-/** @param reached or why it can't be: each file that needs it says so */
+/** @param reached the connection, or the error that each file that needs it reports */
 function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,
@@ -159,7 +159,7 @@ function nodesOf(
   );
 }
 
-/** As they may be in a log, if we know them at all. */
+/** The known secrets, in the forms in which they may appear in a log. */
 function secretsOf(auth: Auth | null): readonly string[] {
   if (auth === null || !("secret" in auth)) return [];
   const secret = Buffer.from(auth.secret);
@@ -171,11 +171,11 @@ function secretsOf(auth: Auth | null): readonly string[] {
 interface Writing {
   readonly session: Session;
   readonly secrets: readonly string[];
-  /** Somebody doesn't want it any more. */
+  /** Fires when the user cancels. */
   readonly signal: AbortSignal;
 }
 
-/** Writes what there is. @returns what couldn't be had, and why */
+/** Writes the files. @returns those that couldn't be collected, with the reason */
 async function write(
   directory: string,
   files: Readonly<Record<string, Contents>>,
@@ -229,11 +229,11 @@ async function makeBundle(
     const missing = await pack(file, title, async (directory) => {
       const lacking = await write(directory, files, writing);
       const lines = lacking.map((line) => `\n${line}`).join("");
-      const readme = `${about}\n\nNot in here:${lines || " nothing"}\n`;
+      const readme = `${about}\n\nNot included:${lines || " nothing"}\n`;
       await writeFile(join(directory, "README.txt"), readme);
       return lacking;
     });
-    await session.print({ file, missing }, `${file} is ready. Look into it before you share it.`);
+    await session.print({ file, missing }, `${file} is ready. Review it before you share it.`);
   });
 }
 
@@ -243,7 +243,7 @@ async function pack<T>(
   title: string,
   fill: (directory: string) => Promise<T>,
 ): Promise<T> {
-  // Logs say who did what: they're for whoever gets the file, and for no other user.
+  // Logs show who did what, so other users must not be able to read the file.
   await (await open(file, "wx", 0o600)).close();
   const directory = await mkdtemp(join(tmpdir(), "kv-support-"));
   try {
@@ -263,6 +263,6 @@ export function addSupportBundleCommand(program: Command, parts: PluginParts): v
   program
     .command("support-bundle [file]")
     .description("collect logs, objects, events, status and metrics in one file, without secrets")
-    .summary("collect what others need to help")
+    .summary("collect diagnostics in one file")
     .action(actionOf(parts.streams, (session, words) => makeBundle(session, words, parts)));
 }

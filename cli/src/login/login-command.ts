@@ -28,7 +28,7 @@ function contextNameOf({ flags, streams }: Session): string {
   const name = currentContext(flags, streams.env);
   if (name !== null && name !== LOCAL_CONTEXT) return name;
   const advice = "kv context add prod --endpoints https://…, then kv --context prod login";
-  throw new UsageError(`people sign in to a context: ${advice}`);
+  throw new UsageError(`signing in requires a context: ${advice}`);
 }
 
 function registrationOf(name: string, context: Context, flags: LoginFlags): Registration {
@@ -43,7 +43,7 @@ function registrationOf(name: string, context: Context, flags: LoginFlags): Regi
   if (issuer !== undefined && clientId !== undefined) return { issuer, clientId };
   throw new UsageError(
     `the first login to ${name} needs --issuer, the identity provider's URL, and --client-id, ` +
-      "what it knows kv by",
+      "the OAuth client ID of kv",
   );
 }
 
@@ -93,8 +93,8 @@ export function addLoginCommands(program: Command, streams: CliStreams): void {
   program
     .command("login")
     .description("sign in at your identity provider, with a code that you enter in a browser")
-    .option("--issuer <url>", "the provider; kept in the context")
-    .option("--client-id <id>", "what the provider knows kv by; kept in the context")
+    .option("--issuer <url>", "the provider's URL; saved in the context")
+    .option("--client-id <id>", "the OAuth client ID of kv; saved in the context")
     .addHelpText(
       "after",
       "\nExample:\n  kv --context prod login --issuer https://id.example.com --client-id kv",
@@ -102,6 +102,6 @@ export function addLoginCommands(program: Command, streams: CliStreams): void {
     .action(actionOf(streams, login));
   program
     .command("logout")
-    .description("end what kv login has begun, here and at the provider")
+    .description("delete the saved tokens and revoke them at the provider")
     .action(actionOf(streams, logout));
 }

@@ -9,7 +9,7 @@ import * as oauth from "oauth4webapi";
 export interface Registration {
   /** The `iss` of its tokens; `/.well-known/openid-configuration` is below it. */
   readonly issuer: string;
-  /** What the provider knows `kv` by. Its ID tokens have it as their audience. */
+  /** The OAuth client ID of `kv`, and the audience of its ID tokens. */
   readonly clientId: string;
 }
 
@@ -28,7 +28,7 @@ export interface DeviceCode {
 /** For each response of the provider. */
 const RESPONSE_MS = 15_000;
 const SECOND_MS = 1_000;
-/** RFC 8628 §3.5: between two questions, and how much longer after "slow_down". */
+/** RFC 8628 §3.5: the polling interval, and its increase after "slow_down". */
 const INTERVAL_SECONDS = 5;
 
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/;
@@ -81,7 +81,7 @@ function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null):
   const { id_token: idToken, refresh_token: refreshToken = before?.refreshToken ?? null } =
     response;
   if (idToken !== undefined) return { idToken, refreshToken };
-  throw new Error("the provider gave no ID token");
+  throw new Error("the provider returned no ID token");
 }
 
 /** The tokens, or how long the person still needs. */

@@ -12,7 +12,7 @@ export interface SavedLogin extends Registration, Tokens {}
 
 type Environment = Readonly<NodeJS.ProcessEnv>;
 
-/** A token is replaced so long before its end: it must still be good when it arrives. */
+/** A token is renewed this long before it expires, so that it's still valid when it arrives. */
 const RENEW_BEFORE_MS = 30_000;
 /** Longer than the provider may take for its responses. */
 const LOCK_MS_MAX = 60_000;
@@ -29,7 +29,7 @@ function isMissing(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "ENOENT";
 }
 
-/** null: nobody has signed in, or has signed out. */
+/** Returns null if the user isn't signed in. */
 export function readLogin(path: string): SavedLogin | null {
   try {
     const { issuer, clientId, idToken, refreshToken } = JSON.parse(readFileSync(path, "utf8"));

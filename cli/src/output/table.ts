@@ -48,7 +48,7 @@ function shrink(widths: readonly number[], room: number): number[] {
 
 /**
  * Columns as wide as their widest cell, two spaces apart.
- * @param room of the terminal; Infinity: nothing is cut
+ * @param room the terminal's width, or Infinity to cut nothing
  */
 export function alignColumns(rows: readonly (readonly string[])[], room: number): string[] {
   const columns = Math.max(0, ...rows.map((row) => row.length));

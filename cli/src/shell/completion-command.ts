@@ -62,7 +62,7 @@ const KEYS_MAX = 100;
 /**
  * The shell puts a key on the command line as it is. One with other characters isn't offered, since
  * it could be a command, nor one that would be a flag, such as another endpoint for the token:
- * anybody who may write keys would choose what runs here.
+ * any client that can write keys could choose what runs here.
  */
 const PLAIN = /^(?!-)[\p{L}\p{N}_.,:@%+=/-]+$/u;
 
@@ -110,7 +110,7 @@ export interface Completions {
 }
 
 /**
- * Never fails: an error would appear in the middle of what somebody types.
+ * Never fails: an error would appear in the middle of the user's input.
  * @param open the session for the flags on the line
  */
 export async function findCompletions(

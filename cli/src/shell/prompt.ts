@@ -40,7 +40,7 @@ export class Prompt implements Disposable {
       completer: (line: string, reply: (error: null, found: [string[], string]) => void) => {
         complete(line).then(
           (words) => reply(null, [[...words], lastWordOf(line)]),
-          // An error would appear in the middle of what somebody types.
+          // An error would appear in the middle of the user's input.
           () => reply(null, [[], line]),
         );
       },

@@ -83,7 +83,7 @@ class Shell {
     const stopped = new AbortController();
     const others = process.listenerCount("SIGINT");
     const stop = (): void => {
-      // Who else listens, such as `kv lock`, still has something to do and then ends by itself.
+      // Another listener, such as that of `kv lock`, cleans up and then exits by itself.
       if (process.listenerCount("SIGINT") === others + 1) stopped.abort();
     };
     process.on("SIGINT", stop);
@@ -122,7 +122,7 @@ class Shell {
     });
     program
       .command("cd [new-prefix]")
-      .description("put a prefix before the keys of all commands; cd .. and cd / lead back")
+      .description("put a prefix before the keys of all commands; cd .. and cd / go back")
       .summary("put a prefix before all keys")
       .action((prefix?: string) => {
         const currentPrefix = changePrefix(this.#flags.currentPrefix ?? "", prefix);
@@ -183,7 +183,7 @@ export function addShellCommand(program: Command, streams: CliStreams, parts: Sh
     .addHelpText(
       "after",
       "\nExamples:\n  kv --context prod shell\n" +
-        "  kv shell < commands.txt       ends at the first error",
+        "  kv shell < commands.txt       stops at the first error",
     )
     .action(
       actionOf(streams, async (session) => {

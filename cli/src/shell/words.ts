@@ -18,7 +18,7 @@ export function wordsOf(line: string): readonly string[] {
     while (at < line.length && !/\s/u.test(line[at] ?? "")) {
       PIECE.lastIndex = at;
       const piece = PIECE.exec(line);
-      if (piece === null) throw new UsageError(`a quote has no end: ${line.slice(at)}`);
+      if (piece === null) throw new UsageError(`unterminated quote: ${line.slice(at)}`);
       const [, single, double, escaped, plain] = piece;
       word += single ?? double?.replaceAll(/\\(["\\$`])/g, "$1") ?? escaped ?? plain ?? "";
       at = PIECE.lastIndex;

@@ -1,5 +1,5 @@
 /**
- * Turns answers into typed documents. They come from the node that this page came from, too, so
+ * Turns responses into typed documents. They come from the node that served this page, so
  * their form isn't checked again: a schema checker would be larger than the console.
  */
 import type { Problem } from "@kvcluster/protocol";

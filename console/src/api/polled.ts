@@ -1,6 +1,6 @@
 /**
- * A document that is asked for again and again while its page is shown. What was known stays when
- * a response fails: old metrics with their age are better than none.
+ * Polls a document while its page is shown. The last value stays when a request fails: old metrics
+ * with their age are better than none.
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import { useEffect, useState } from "preact/hooks";
@@ -9,9 +9,9 @@ import { ask } from "./request.ts";
 export interface Polled<T> {
   /** null: no response yet. */
   readonly value: T | null;
-  /** What `value` answers: after a change of the path, still the one before for a moment. */
+  /** The path of `value`. After a change of the path, it's the previous one for a moment. */
   readonly responded: string;
-  /** When `value` was answered, in milliseconds since 1970. */
+  /** When `value` was received, in milliseconds since 1970. */
   readonly at: number;
   /** Why the last request failed; null: it didn't. */
   readonly error: KVClientError | null;
@@ -19,7 +19,7 @@ export interface Polled<T> {
   readonly refresh: () => void;
 }
 
-/** @param path null: there is nothing to ask for */
+/** @param path null: nothing is polled */
 export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
   const [known, setKnown] = useState<Omit<Polled<T>, "refresh">>({
     value: null,

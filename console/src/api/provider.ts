@@ -47,7 +47,7 @@ function explain(error: unknown, { name }: SignInIssuer): Error {
     error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError
       ? (error.error_description ?? error.error)
       : error instanceof TypeError
-        ? "it doesn’t respond, or doesn’t let this page ask (CORS)"
+        ? "it doesn’t respond, or doesn’t allow requests from this page (CORS)"
         : error instanceof Error
           ? error.message
           : String(error);
@@ -63,7 +63,7 @@ export async function beginSignIn(
     // Browsers have no cryptography for others, and a token would be sent to the node in the open.
     if (!isSecureContext) throw new Error("the address of this page must begin with https://");
     const { authorization_endpoint: endpoint } = await discover(about);
-    if (endpoint === undefined) throw new Error("it has no page for signing in");
+    if (endpoint === undefined) throw new Error("it has no authorization endpoint");
     const verifier = oauth.generateRandomCodeVerifier();
     const [state, nonce] = [oauth.generateRandomState(), oauth.generateRandomNonce()];
     const url = new URL(endpoint);
@@ -108,7 +108,7 @@ export async function endSignIn(kept: string, reply: URLSearchParams): Promise<S
       response,
       { expectedNonce: attempt.nonce, requireIdToken: true },
     );
-    if (token === undefined) throw new Error("it gave no ID token");
+    if (token === undefined) throw new Error("it returned no ID token");
     return { token, wanted: attempt.wanted };
   } catch (error) {
     throw explain(error, attempt);

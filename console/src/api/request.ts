@@ -14,7 +14,7 @@ export interface RequestOptions {
   /** Sent as it is; excludes `json`. */
   readonly body?: Uint8Array<ArrayBuffer> | string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Whoever leaves a page cancels what it asked for. */
+  /** Cancels the request when the user leaves the page. */
   readonly signal?: AbortSignal;
   /** For the whole response. */
   readonly timeoutMs?: number;
@@ -24,7 +24,7 @@ const TIMEOUT_MS_DEFAULT = 10_000;
 /** The node's own deadline comes first, so that it's the node that says what happened. */
 const RESPONSE_GRACE_MS = 1_000;
 
-/** The node that answered last; null before. Behind a balancer, it changes. */
+/** The node that responded last; null before. Behind a balancer, it changes. */
 export const respondingNode: Signal<string | null> = signal(null);
 
 let token: string | null = null;
@@ -34,7 +34,7 @@ export function setToken(next: string | null): void {
   token = next;
 }
 
-/** @param listener told when a node rejects the token that was good before */
+/** @param listener called when a node rejects a token that it accepted before */
 export function onTokenRejected(listener: (why: string) => void): void {
   whenRejected = listener;
 }

@@ -1,6 +1,6 @@
 /**
  * Changes as they happen. After a failure, a watch continues behind the last revision that it has
- * received, at whichever node answers next. No change is missed or repeated.
+ * received, at whichever node responds next. No change is missed or repeated.
  */
 import {
   backoffMs,
@@ -14,16 +14,16 @@ import { decodeJson } from "./decode-response.ts";
 import { authorization, rejectionOf } from "./request.ts";
 
 export interface WatchOptions {
-  /** The first revision to tell of; by default the next one. */
+  /** Revision at which the watch starts. Defaults to the next one. */
   readonly revision?: number;
   /** Ends the watch. */
   readonly signal: AbortSignal;
-  /** Told at each change: false while the connection is being made again. */
+  /** Called when the connection is lost (false) or restored (true). */
   readonly onConnection?: (isLive: boolean) => void;
 }
 
 const EVENT_CHARS_MAX = 64 * 2 ** 20;
-/** A node says something every 5 s; one that is silent for so long is gone. */
+/** A node sends an event every 5 s. After this much silence, it counts as unreachable. */
 const SILENCE_MS = 15_000;
 const backoff = { backoffBaseMs: 250, backoffMaxMs: 5_000, retryAfterMaxMs: 5_000 };
 

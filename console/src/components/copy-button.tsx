@@ -7,7 +7,7 @@ const THANKS_MS = 2_000;
 
 export function CopyButton(props: { text: string; children: ComponentChildren }): JSX.Element {
   const [isCopied, setCopied] = useState(false);
-  // Without TLS, a browser lets nobody write to the clipboard.
+  // Browsers allow clipboard access only in a secure context.
   if (!isSecureContext) return <code>{props.text}</code>;
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(props.text);

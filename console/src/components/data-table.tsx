@@ -73,7 +73,7 @@ function useRows(count: number): readonly [Rows, { readonly current: HTMLDivElem
   return [rows, place];
 }
 
-/** Takes the room of rows that don't exist. */
+/** Takes up the space of the rows that aren't rendered. */
 function Gap({ height }: { height: number }): JSX.Element | null {
   return height === 0 ? null : <tr class="gap" style={{ height: `${height}px` }} />;
 }

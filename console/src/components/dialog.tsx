@@ -19,7 +19,7 @@ export interface DialogProps {
   readonly isReady?: boolean;
   /**
    * The dialog closes when it has succeeded; else it shows why not.
-   * @param isOpen false as soon as somebody cancels; `onClose` is called a moment later
+   * @param isOpen false as soon as the user cancels; `onClose` is called a moment later
    */
   readonly onConfirm?: (isOpen: () => boolean) => Promise<void>;
   readonly onClose: () => void;

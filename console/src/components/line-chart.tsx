@@ -81,7 +81,7 @@ function optionsOf(
   return {
     width: place.clientWidth,
     height: PLOT_HEIGHT,
-    // Room for half a label at the right end.
+    // Space for half a label at the right end.
     padding: [6, 16, 0, 0],
     legend: { show: false },
     cursor: {

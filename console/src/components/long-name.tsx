@@ -1,4 +1,4 @@
-/** A name that is cut in its middle when there's no room: long keys often differ at the end. */
+/** A name that is cut in its middle if it doesn't fit: long keys often differ at the end. */
 import type { JSX } from "preact";
 
 /** Of the end that always stays. */

@@ -18,7 +18,7 @@ function Nowhere({ sentence }: { sentence: string }): JSX.Element {
         <h1>{sentence}</h1>
       </div>
       <p>
-        <a href={HOME}>Go to the first page</a>
+        <a href={HOME}>Go to the start page</a>
       </p>
     </div>
   );

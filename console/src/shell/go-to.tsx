@@ -52,7 +52,7 @@ function usePlaces(text: string): readonly Place[] {
           keys.value = found;
         },
         () => {
-          // Not allowed there, or the node is away: the pages remain.
+          // Not allowed there, or the node is unreachable: the pages remain.
           if (!left.signal.aborted) keys.value = [];
         },
       );
@@ -136,7 +136,7 @@ function isWriting(target: EventTarget | null): boolean {
   );
 }
 
-/** Letters are shortcuts unless somebody writes. */
+/** Letters are shortcuts unless the user is typing in a field. */
 export function isShortcut(event: KeyboardEvent, key: string): boolean {
   return (
     event.key.toLowerCase() === key &&

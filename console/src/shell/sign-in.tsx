@@ -75,7 +75,7 @@ export function SignIn({ why }: { why: string | null }): JSX.Element {
         </button>
       </form>
       <p class="note">
-        Any token that the cluster accepts: your own, one of your identity provider, or of
+        Use any token that the cluster accepts: your own, or one from your identity provider or
         Kubernetes (<code>kubectl create token NAME --audience NAMESPACE/STORE</code>).{" "}
         <code>make run</code> and <code>kubectl kv console STORE</code> print a link that signs you
         in. The token stays in this tab.

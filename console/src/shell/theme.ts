@@ -1,4 +1,4 @@
-/** Light, dark, or as the system has it until somebody chooses. */
+/** The light or dark theme. It follows the system until the user chooses one. */
 import { type Signal, signal } from "@preact/signals";
 
 /** Changes when colors do: what is drawn by scripts has to be drawn again. */

@@ -49,9 +49,9 @@ test(
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const size = { width: 1440, height: 900 };
     const page = await visit(t, { address, path: PATH, token, size });
-    await page.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
+    await page.getByRole("heading", { name: "1 policy matches no token" }).waitFor();
     await page.getByText("Signed in as lena@example.test").waitFor();
-    await page.getByText(/Token ends in \d+ min/).waitFor();
+    await page.getByText(/Token expires in \d+ min/).waitFor();
     await assertAccessible(page);
     await keepShot(page, "access");
     assert.equal(await page.getByText("At most").count(), 0, "no policy has limits");
@@ -74,13 +74,13 @@ test(
     await keepShot(page, "access-question");
     for (const theme of ["light", "dark"] as const) {
       const small = await visit(t, { address, path: PATH, token, size: phone, theme });
-      await small.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
+      await small.getByRole("heading", { name: "1 policy matches no token" }).waitFor();
       await assertFits(small);
       await assertAccessible(small);
       await keepShot(small, `access-phone-${theme}`);
     }
     const dark = await visit(t, { address, path: PATH, token, size, theme: "dark" });
-    await dark.getByRole("heading", { name: "1 policy matches nobody" }).waitFor();
+    await dark.getByRole("heading", { name: "1 policy matches no token" }).waitFor();
     await assertAccessible(dark);
     await keepShot(dark, "access-dark");
   }),

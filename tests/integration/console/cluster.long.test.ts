@@ -33,7 +33,7 @@ test(
 );
 
 test(
-  "leadership is handed over, after a question",
+  "leadership is transferred after a confirmation",
   scenario(async (cluster, t) => {
     const leader = await cluster.leader();
     const [next] = cluster.others(leader);
@@ -49,7 +49,7 @@ test(
 );
 
 test(
-  "any member is drained from the page of another one, after a question",
+  "any member is drained from the page of another one, after a confirmation",
   scenario(async (cluster, t) => {
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);
@@ -88,7 +88,7 @@ test(
     for (const size of [undefined, phone]) {
       const page = await visit(t, { address, token, ...(size === undefined ? {} : { size }) });
       await page.getByRole("button", { name: "Add a member…" }).click();
-      await page.getByLabel("Its host").fill("10.0.0.4");
+      await page.getByLabel("Host").fill("10.0.0.4");
       await page.getByText("kv members add node-4 10.0.0.4:5100 http://10.0.0.4:5000").waitFor();
       await assertAccessible(page);
       await assertFits(page);
@@ -109,12 +109,12 @@ test(
       expected: /status of 40\d/,
     });
     const row = page.getByRole("row").filter({ hasText: leader.name });
-    await row.getByRole("button", { name: "Hand over…" }).click();
+    await row.getByRole("button", { name: "Transfer…" }).click();
     await cluster.at(leader).admin.transferLeader(next.name);
     await row.getByText("Follower", { exact: true }).waitFor();
     const dialog = page.getByRole("dialog");
-    await dialog.getByRole("button", { name: "Hand over" }).click();
-    await dialog.getByText(`${leader.name} doesn’t lead any more`).waitFor();
+    await dialog.getByRole("button", { name: "Transfer" }).click();
+    await dialog.getByText(`${leader.name} is no longer the leader`).waitFor();
     assert.equal(await cluster.leader(), next);
   }),
 );

@@ -60,8 +60,8 @@ test(
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const path = "/console/coordination";
     const page = await visit(t, { address, path, token, expected: ENDED_LEASE });
-    await page.getByRole("heading", { name: "2 locks are held, 1 client waits" }).waitFor();
-    await page.getByText("Gets it next").waitFor();
+    await page.getByRole("heading", { name: "2 locks are held, 1 client is waiting" }).waitFor();
+    await page.getByText("Next waiter").waitFor();
     await assertAccessible(page);
     await keepShot(page, "coordination");
     // The worst moment: the page has listed the holder's lease, and now asks for it.
@@ -71,7 +71,7 @@ test(
       await released;
       await route.continue();
     });
-    await page.getByRole("heading", { name: "2 locks are held, nobody waits" }).waitFor();
+    await page.getByRole("heading", { name: "2 locks are held, no client is waiting" }).waitFor();
     await page.unrouteAll({ behavior: "wait" });
     await page.getByRole("link", { name: "migrations/orders" }).click();
     await page.waitForURL(/lock=migrations/);

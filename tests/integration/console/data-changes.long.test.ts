@@ -65,7 +65,7 @@ test(
     const page = await open(t, cluster, "first");
     await type(page, "mine");
     await client.put(KEY, "theirs");
-    await page.getByRole("alert").getByText("Somebody changed this key").waitFor();
+    await page.getByRole("alert").getByText("Another client changed this key").waitFor();
     assert.equal(await page.getByRole("button", { name: "Save" }).count(), 0);
     await page.getByRole("region", { name: "Difference" }).getByText("theirs").waitFor();
     await assertAccessible(page);
@@ -87,7 +87,7 @@ test(
     });
     await type(page, "saved");
     await page.keyboard.press("ControlOrMeta+s");
-    await page.getByRole("alert").getByText("Somebody changed this key").waitFor();
+    await page.getByRole("alert").getByText("Another client changed this key").waitFor();
     assert.equal(await textOf(clientOf(cluster)), "saved");
     await page.getByRole("textbox", { name: "New value" }).getByText("saved and more").waitFor();
   }),
@@ -121,7 +121,7 @@ test(
       await page.locator("article").getByText(value).first().waitFor();
       const dialog = page.getByRole("dialog");
       await dialog.getByRole("button", { name: verb }).click();
-      await dialog.getByText("Somebody else has just changed").waitFor();
+      await dialog.getByText("Another client has just changed").waitFor();
       assert.equal(await textOf(client), value);
       await dialog.getByRole("button", { name: "Cancel" }).click();
     }

@@ -29,7 +29,7 @@ function Facts({ subject, issuer, expiresAt }: AccessResponse): JSX.Element {
         Signed in as <b>{subject === "" ? issuer : subject}</b>
       </span>
       <span>
-        Token ends in <b>{formatDuration(Math.max(0, Date.parse(expiresAt) - clock.value))}</b>
+        Token expires in <b>{formatDuration(Math.max(0, Date.parse(expiresAt) - clock.value))}</b>
       </span>
     </>
   );

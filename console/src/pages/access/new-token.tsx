@@ -35,7 +35,7 @@ function TokenDialog({
     .map(([name, value]) => `--${name} ${quote(value)}`);
   const command = `kv token ${words.join(" ")} --secret-file FILE`;
   return (
-    <Dialog title="Make a token" onClose={onClose}>
+    <Dialog title="Create a token" onClose={onClose}>
       <ol class="steps">
         <li>
           Choose what it allows, and for how long.

@@ -5,7 +5,7 @@ import type { Tone } from "../../components/status-sentence.tsx";
 export interface Question {
   /** null: everything is shown. */
   readonly verb: Verb | null;
-  /** Empty until somebody has typed it; `admin` isn't bound to keys. */
+  /** Empty until the user has typed it; `admin` isn't bound to keys. */
   readonly key: string;
 }
 
@@ -60,11 +60,11 @@ export function summarize(
   }
   const dead = policies.filter(({ warning }) => warning !== undefined);
   if (dead.length > 0) {
-    return { tone: "warn", sentence: count(dead, "matches nobody", "match nobody") };
+    return { tone: "warn", sentence: count(dead, "matches no token", "match no token") };
   }
   const sentence =
     policies.length === 0
-      ? "There are no policies: tokens bring their own grants"
-      : `${count(policies, "says", "say")} who may do what`;
+      ? "There are no policies: tokens carry their own grants"
+      : `${count(policies, "controls", "control")} access`;
   return { tone: "ok", sentence };
 }

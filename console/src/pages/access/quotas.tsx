@@ -32,7 +32,7 @@ export function Quotas({ quotas }: { quotas: readonly QuotaInForce[] }): JSX.Ele
     <section class="rules">
       <div class="head">
         <h2>Quotas</h2>
-        <span class="dim">for what is stored, whoever writes it; deletes always work</span>
+        <span class="dim">limit the data under a prefix; deletes are always allowed</span>
       </div>
       <table class="list">
         <thead>

@@ -66,9 +66,9 @@ function PolicyRow({ policy }: { policy: PolicyInForce }): JSX.Element {
       </td>
       <td>
         {warning === undefined ? (
-          <StateLabel tone="ok" text="In force" />
+          <StateLabel tone="ok" text="Active" />
         ) : (
-          <StateLabel tone="warn" text="Matches nobody" />
+          <StateLabel tone="warn" text="Matches no token" />
         )}
       </td>
       <td>
@@ -115,7 +115,7 @@ function KeyRow({ one }: { one: KeyInForce }): JSX.Element {
       <td>
         <code>{one.issuer}</code>
       </td>
-      <td>{one.grants === "trusted" ? "Tokens grant themselves" : "Only policies grant"}</td>
+      <td>{one.grants === "trusted" ? "From tokens" : "From policies only"}</td>
       <td data-l="For">{one.audiences.join(", ")}</td>
       <td data-l="Algorithm">{one.algorithm}</td>
       <td data-l="Fingerprint" class="mono dim">
@@ -125,7 +125,7 @@ function KeyRow({ one }: { one: KeyInForce }): JSX.Element {
   );
 }
 
-/** @param isResponse only trusted keys are there: whoever signs with them may do anything */
+/** @param isResponse the list has only trusted keys, whose tokens can grant anything */
 export function Keys({ keys, isResponse }: KeysProps): JSX.Element | null {
   return keys.length === 0 ? null : (
     <section class="rules">
@@ -133,15 +133,15 @@ export function Keys({ keys, isResponse }: KeysProps): JSX.Element | null {
         <h2>{isResponse ? "Trusted keys" : "Keys"}</h2>
         <span class="dim">
           {isResponse
-            ? "whoever signs tokens with them can grant this, too"
-            : "that tokens are verified with"}
+            ? "tokens signed with these keys can also grant this"
+            : "used to verify tokens"}
         </span>
       </div>
       <table class="list">
         <thead>
           <tr>
             <th scope="col">Key</th>
-            <th scope="col">Issuer of its tokens</th>
+            <th scope="col">Issuer</th>
             <th scope="col">Rights</th>
             <th scope="col">Audience</th>
             <th scope="col">Algorithm</th>

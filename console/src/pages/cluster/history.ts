@@ -29,7 +29,7 @@ function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): M
   };
 }
 
-/** Adds a response to what is known. Who is silent keeps its past. @param fromMs what to forget */
+/** Adds a response to what is known. Silent members keep their data. @param fromMs what to forget */
 export function addResponse(
   known: Histories,
   { members }: ClusterHistory,
@@ -45,7 +45,7 @@ export function addResponse(
   return new Map([...next].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The end of the last span that is known of all members that response. */
+/** The end of the last span that all responding members have reported. */
 export function knownUntil(response: ClusterHistory): number {
   return Math.min(...response.members.map(({ series }) => series.at.at(-1) ?? 0));
 }
@@ -101,7 +101,7 @@ export function beginOf(
   return first < nowMs - 0.9 * lengthMs ? nowMs - lengthMs : first;
 }
 
-/** A stretch of time under one leader. */
+/** The period during which one member was the leader. */
 export interface Reign {
   readonly term: number;
   readonly leader: string;
@@ -110,8 +110,8 @@ export interface Reign {
 }
 
 /**
- * Who led when, as all members together saw it: the first one that knew a leader of a term counts.
- * A reign ends when the next one begins, or when the members knew no leader any more.
+ * Combines the members' views of the leadership. A tenure begins when the first member learns of a
+ * term's leader, and ends when the next one begins or a member reports that there is no leader.
  */
 export function reignsOf(members: readonly MemberHistory[], nowMs: number): readonly Reign[] {
   const terms = new Map<number, LeaderChange>();

@@ -1,4 +1,4 @@
-/** What the cluster has to do, from the members' own metrics. */
+/** Charts of the cluster's load, from the members' own metrics. */
 import type { MetricName } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { clock } from "../../components/countdown.tsx";

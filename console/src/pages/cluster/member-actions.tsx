@@ -7,7 +7,7 @@ import { canLead, type MemberRow } from "./summary.ts";
 
 export interface MemberActionsProps {
   readonly member: MemberRow;
-  /** Voters that would be left without it, and answer. */
+  /** The other voters that are reachable. */
   readonly others: number;
   readonly voters: number;
   readonly canDrain: boolean;
@@ -39,19 +39,19 @@ function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void })
   const [isLeader] = useState(role === "Leader");
   return (
     <Dialog
-      title={isLeader ? `Take the leadership from ${name}` : `Make ${name} the leader`}
-      confirm={isLeader ? "Hand over" : `Make ${name} leader`}
+      title={isLeader ? `Transfer the leadership from ${name}` : `Make ${name} the leader`}
+      confirm={isLeader ? "Transfer" : `Make ${name} leader`}
       onConfirm={async () => {
         const isOver = isLeader && role !== "Leader";
-        if (isOver) throw new Error(`${name} doesn’t lead any more. Nothing was done.`);
+        if (isOver) throw new Error(`${name} is no longer the leader. Nothing was changed.`);
         await handOver(isLeader ? null : name);
       }}
       onClose={onDone}
     >
       <p>
-        {isLeader ? "The member that is furthest takes over. " : ""}
-        Writes wait for a moment, most often less than half a second. None is lost, and clients find
-        the new leader by themselves.
+        {isLeader ? "The most up-to-date member becomes the leader. " : ""}
+        Writes pause briefly, usually for less than half a second. None are lost, and clients find
+        the new leader automatically.
       </p>
     </Dialog>
   );
@@ -72,13 +72,13 @@ function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): J
       onClose={onDone}
     >
       <p>
-        {member.role === "Leader" ? "Another member takes the leadership over. " : ""}
+        {member.role === "Leader" ? "Another member becomes the leader. " : ""}
         Load balancers send new requests to the others, so that you can restart {member.name}{" "}
         without a failed request.
       </p>
       <p>
         It still serves its clients, and keeps its vote and its data. After {DRAIN_MINUTES} minutes,
-        or a restart, it takes new requests again.
+        or a restart, it accepts new requests again.
       </p>
     </Dialog>
   );
@@ -92,7 +92,7 @@ function Remove({
 }: Pick<MemberActionsProps, "member" | "others" | "voters"> & { onDone: () => void }): JSX.Element {
   const left = voters - 1;
   const spare = Math.max(0, others - Math.floor(left / 2) - 1);
-  const failures = spare === 0 ? "no failure" : `${spare} failure${spare > 1 ? "s" : ""}`;
+  const failures = spare === 0 ? "no failures" : `${spare} failure${spare > 1 ? "s" : ""}`;
   return (
     <Dialog
       title={`Remove ${name} from the cluster`}
@@ -106,10 +106,10 @@ function Remove({
     >
       <p>
         {role === "Learner"
-          ? "It has no vote, so the cluster is as safe as before."
-          : `${left} voters stay. They can bear ${failures}.`}
+          ? "It’s a learner, so the quorum isn’t affected."
+          : `${left} voters remain. They tolerate ${failures}.`}
       </p>
-      <p>The removed member serves nothing any more and can’t come back with its data.</p>
+      <p>The removed member stops serving requests and can’t rejoin with its data.</p>
     </Dialog>
   );
 }
@@ -126,7 +126,7 @@ export function MemberActions(props: MemberActionsProps): JSX.Element {
     <span class="actions">
       {isLeader || canLead(member) ? (
         <button type="button" class="btn quiet" onClick={() => setOpen("handOver")}>
-          {isLeader ? "Hand over…" : "Make leader…"}
+          {isLeader ? "Transfer…" : "Make leader…"}
         </button>
       ) : null}
       {props.canDrain ? (

@@ -26,19 +26,19 @@ function AddMember({
     <Dialog title="Add a member" onClose={onClose}>
       <ol class="steps">
         <li>
-          Start a node with an empty data directory and the secrets of the others.
+          Start a node with an empty data directory and the cluster’s secrets.
           <div class="fields">
-            <Field label="Its name" value={name} onChange={setName} />
-            <Field label="Its host" value={host} onChange={setHost} />
+            <Field label="Name" value={name} onChange={setName} />
+            <Field label="Host" value={host} onChange={setHost} />
           </div>
         </li>
         <li>
-          Let it join:
+          Add it to the cluster:
           <code class="command">{command}</code>
           {isSecureContext ? <CopyButton text={command}>Copy command</CopyButton> : null}
         </li>
         <li>
-          It appears here as a learner, copies the data and then gets a vote by itself.{" "}
+          It joins as a learner and becomes a voter once it has caught up.{" "}
           {describeSpare(names.length + 1)}
         </li>
       </ol>
@@ -66,11 +66,11 @@ export function Membership({ operated, names, scheme }: MembershipProps): JSX.El
     );
   }
   const { name, namespace } = operated;
-  // An even number bears no more failures than the odd one below it.
+  // An even number tolerates no more failures than the odd one below it.
   const more = names.length + 1 + (names.length % 2);
   return (
     <p class="note membership">
-      The operator adds and removes members: spec.replicas of KVCluster {name} in {namespace} says
+      The operator manages the members: spec.replicas of KVCluster {name} in {namespace} sets
       how many. {describeSpare(more)}
       <CopyButton text={`kubectl scale kvc/${name} -n ${namespace} --replicas=${more}`}>
         Copy command for {more} members

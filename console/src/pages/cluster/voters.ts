@@ -11,6 +11,6 @@ export function nextName(names: readonly string[]): string {
 /** How many voters can fail while the others still have a majority. */
 export function describeSpare(voters: number): string {
   const spare = Math.ceil(voters / 2) - 1;
-  const failures = spare === 0 ? "no failure" : spare === 1 ? "1 failure" : `${spare} failures`;
-  return `${voters} voters can bear ${failures}.`;
+  const failures = spare === 0 ? "no failures" : spare === 1 ? "1 failure" : `${spare} failures`;
+  return `${voters} voters tolerate ${failures}.`;
 }

@@ -1,4 +1,4 @@
-/** Who holds which lock, who waits, and what will end by itself. */
+/** Locks with their holders and waiters, and leases. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { messageOf } from "../../api/words.ts";
@@ -94,7 +94,7 @@ function Queue({ line: { name, places } }: { line: Line }): JSX.Element {
             <span class="cut">{nameOf(place)}</span>
             <Countdown endsAt={place.lease.endsAt} ofMs={place.lease.ttlMs} />
             <small>
-              {at === 0 ? "Holds it" : at === 1 ? "Gets it next" : "Waits"} · fencing token{" "}
+              {at === 0 ? "Holder" : at === 1 ? "Next waiter" : "Waiter"} · fencing token{" "}
               {formatCount(place.token)}
             </small>
           </li>
@@ -148,10 +148,10 @@ function plural(count: number, one: string, many: string): string {
 }
 
 function sentenceOf({ lines, leases }: Coordination, late: Line | undefined): string {
-  if (leases.length === 0) return "No locks are held, and nothing is leased";
+  if (leases.length === 0) return "No locks are held, and there are no leases";
   const waiting = lines.reduce((sum, { places }) => sum + places.length - 1, 0);
   const held = plural(lines.length, "lock is held", "locks are held");
-  const wait = waiting === 0 ? "nobody waits" : plural(waiting, "client waits", "clients wait");
+  const wait = waiting === 0 ? "no client is waiting" : plural(waiting, "client is waiting", "clients are waiting");
   return late === undefined
     ? `${held}, ${wait}`
     : `${held}, ${wait}. The holder of ${late.name} stopped renewing`;
@@ -174,7 +174,7 @@ export function CoordinationPage(): JSX.Element {
   }
   const wanted = route.value.query.get("lock");
   const shown = value.lines.find(({ name }) => name === wanted) ?? value.lines[0];
-  const stale = "No response from the cluster. This is how it was before";
+  const stale = "The cluster isn’t responding. Showing its last known state";
   return (
     <div class="page">
       <StatusSentence
@@ -183,7 +183,7 @@ export function CoordinationPage(): JSX.Element {
       />
       {shown === undefined ? (
         <p class="empty">
-          Nobody holds a lock. Try <code>kv lock deploy -- sleep 60</code> in a terminal.
+          No locks are held. Try <code>kv lock deploy -- sleep 60</code> in a terminal.
         </p>
       ) : (
         <div class="split">

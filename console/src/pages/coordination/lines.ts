@@ -1,38 +1,38 @@
 /**
- * Finds locks among leased keys, as etcd's clients make them: whoever has a lock or waits for
- * it has a key `NAME/LEASE`, and the oldest one holds it. Pure.
+ * Finds locks among leased keys. As in etcd's `concurrency` package, the holder and each waiter
+ * have a key `NAME/LEASE`, and the oldest key holds the lock. Pure.
  */
 import { type LeaseDetails, type ListItem, lockKeySuffix } from "@kvcluster/protocol";
 
-/** A lease, and when it was asked. */
+/** A lease with the time at which it expires. */
 export interface KnownLease extends LeaseDetails {
   /** Milliseconds since 1970, by this machine's clock. */
   readonly endsAt: number;
 }
 
-/** Somebody who holds a lock or waits for it. */
+/** The holder of a lock, or a client that waits for it. */
 export interface Place {
   readonly lease: KnownLease;
-  /** Larger than that of everybody before: the fencing token. */
+  /** The fencing token, which is larger than that of every earlier holder. */
   readonly token: number;
-  /** What the place says of itself, such as a leader's address; often empty. */
+  /** The key's value, such as a leader's address. Often empty. */
   readonly about: string;
 }
 
 export interface Line {
   readonly name: string;
-  /** The holder, then who waits, in their order. */
+  /** The holder, and then the waiters in order. */
   readonly places: readonly Place[];
 }
 
-/** A lease that has used up so much of its time is renewed late: clients do so after a third. */
+/** With less than this share of its TTL left, a renewal is late: clients renew after a third. */
 const LATE_SHARE = 0.4;
 
 export function isLate({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean {
   return endsAt - nowMs < LATE_SHARE * ttlMs;
 }
 
-/** The names of the lines in which a lease has a place. */
+/** The names of the locks that a lease holds or waits for. */
 export function lineNamesOf({ id, keys }: LeaseDetails): readonly string[] {
   const suffix = lockKeySuffix(id);
   return keys.flatMap(({ key }) => (key?.endsWith(suffix) ? [key.slice(0, -suffix.length)] : []));
@@ -44,7 +44,7 @@ function decode(value: string | undefined): string {
   return new TextDecoder().decode(bytes);
 }
 
-/** @param items the keys of the line, in any order */
+/** @param items the keys of the lock's queue, in any order */
 export function lineOf(
   name: string,
   items: readonly ListItem[],

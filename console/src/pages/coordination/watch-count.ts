@@ -1,4 +1,4 @@
-/** How many watches there are, as far as the members have told. Pure. */
+/** The number of watches that the members report. Pure. */
 import type { ClusterWatches } from "@kvcluster/protocol";
 import { formatCount } from "../../components/formats.ts";
 

@@ -1,4 +1,4 @@
-/** Who waits for changes of which keys, on which member, and whether they keep up. */
+/** The open watches: their clients, keys and members, and whether they keep up. */
 import type { ClusterWatches, JsonKey, MemberWatches, WatchGroup } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { usePolled } from "../../api/polled.ts";
@@ -7,7 +7,7 @@ import { StateLabel } from "../../components/state-label.tsx";
 import { describeCount } from "./watch-count.ts";
 
 const REFRESH_MS = 5_000;
-/** Whoever reads changes as they happen is always a few behind. */
+/** A watch on busy keys is always a few revisions behind. */
 const BEHIND_MAX = 1_000;
 
 function showKey({ key, keyBase64 }: JsonKey): string {
@@ -49,7 +49,7 @@ function nameOf({ client, issuer, keys, member }: Row): string {
   return JSON.stringify([client, issuer, keys, member]);
 }
 
-/** Who is late comes first. The others are sorted by name, so that no row moves all the time. */
+/** Lagging watches come first. The others are sorted by name, so that rows don't move. */
 function compare(a: Row, b: Row): number {
   return Number(isLate(b)) - Number(isLate(a)) || (nameOf(a) < nameOf(b) ? -1 : 1);
 }

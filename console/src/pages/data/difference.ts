@@ -52,7 +52,7 @@ function describeMembers(before: string, after: string): readonly string[] {
 /** `percent 10 → 25, + ticket` @param before null: there was nothing */
 export function describeChange(before: ByteString | null, after: ByteString): string {
   if (before === null) return "created";
-  if (before === after) return "written again";
+  if (before === after) return "same value";
   const isJson = formatOf(before) === "json" && formatOf(after) === "json";
   const old = isJson ? toText(before) : null;
   const now = isJson ? toText(after) : null;
@@ -61,6 +61,6 @@ export function describeChange(before: ByteString | null, after: ByteString): st
     return bytes === 0 ? "changed" : `${Math.abs(bytes)} bytes ${bytes > 0 ? "longer" : "shorter"}`;
   }
   const words = describeMembers(old, now).join(", ");
-  if (words === "") return "written differently";
+  if (words === "") return "reformatted";
   return words.length > WORDS_MAX ? `${words.slice(0, WORDS_MAX)}…` : words;
 }

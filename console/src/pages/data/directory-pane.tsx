@@ -1,4 +1,4 @@
-/** What can be done with a whole directory: look at its past, take its keys away, bring some. */
+/** Actions on a whole prefix: view an earlier revision, export and import. */
 import type { BatchOperation } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
@@ -93,8 +93,8 @@ function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
       onClose={onClose}
     >
       <p>
-        Takes a file of <code>kv export</code>, or of the export here. Keys that exist get the
-        values of the file. All other keys stay as they are.
+        Imports a file from <code>kv export</code> or from this console. Existing keys get the
+        values from the file. All other keys stay as they are.
       </p>
       <label for="import-file">File</label>
       <input

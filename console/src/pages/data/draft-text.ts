@@ -1,5 +1,5 @@
 /**
- * A value as text in an editor, and back. Only what somebody changes may change: the editor
+ * A value as text in an editor, and back. Only what the user edits may change: the editor
  * knows no other line end than \n, and JSON on one line is set out on several. Pure.
  */
 import { type ByteString, fromText, toText } from "./byte-string.ts";

@@ -1,6 +1,6 @@
 /**
- * Changes a value. It's saved only over the version that it was made from: if somebody else was
- * faster, their version is shown beside this one, and the person decides.
+ * Edits a value. It's saved only if the key hasn't changed since. Otherwise the other version is
+ * shown beside this one, and the user decides.
  */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
@@ -55,8 +55,8 @@ function Conflict({ latest, mine, onReplace, onClose }: ConflictProps): JSX.Elem
     <div class="conflict" role="alert">
       <h2>
         {latest === null
-          ? "Somebody deleted this key while you edited it"
-          : `Somebody changed this key at revision ${formatCount(latest.modRevision)}`}
+          ? "This key was deleted while you were editing it"
+          : `Another client changed this key at revision ${formatCount(latest.modRevision)}`}
       </h2>
       <p>
         Nothing was overwritten. {latest === null ? "" : "This is what saving yours would change:"}
@@ -137,7 +137,7 @@ export function EditValue(props: EditValueProps): JSX.Element {
         />
       ) : (
         <p class="act">
-          {isBroken ? <span class="warn">This isn't valid JSON, as it was before.</span> : null}
+          {isBroken ? <span class="warn">This is no longer valid JSON.</span> : null}
           <button type="button" class="btn" onClick={onClose}>
             Cancel
           </button>

@@ -78,7 +78,7 @@ function useFound(
 
 function emptySentence({ prefix, at }: Place, filter: string): string {
   const where = prefix === "" ? "the store" : showBytes(prefix);
-  if (filter !== "") return `No name in ${where} has “${filter}”.`;
+  if (filter !== "") return `No name in ${where} contains “${filter}”.`;
   return at === null ? `There are no keys in ${where}.` : `${where} had no keys at revision ${at}.`;
 }
 

@@ -1,4 +1,4 @@
-/** One key: its value, where it stands, and what can be done to it. */
+/** One key: its value, its metadata and its actions. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";

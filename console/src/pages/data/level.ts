@@ -1,5 +1,5 @@
 /**
- * One directory as it's shown: loads page after page as somebody scrolls, and follows its changes.
+ * One directory as it's shown: loads page after page as the user scrolls, and follows its changes.
  * All pages are of one revision, and changes begin right after it, so that nothing is missed.
  */
 import type { ListPage, WatchedChange } from "@kvcluster/protocol";
@@ -13,7 +13,7 @@ import { applyChanges, type KnownRows, rowsOf } from "./level-rows.ts";
 const PAGE_ROWS = 200;
 /** Changes are shown together, so that a busy directory doesn't keep the browser busy. */
 const GATHER_MS = 150;
-/** Nobody can read more at a time. Then the list is only as current as its last refresh. */
+/** Above this rate of changes, the list stops following them until it's refreshed. */
 const GATHERED_MAX = 500;
 /** Changes of rows that no page has shown yet. */
 const AHEAD_MAX = 2_000;

@@ -8,7 +8,7 @@ export function linkTo(place: Place): string {
   return urlOf("data", queryOf(place));
 }
 
-/** @param options `replace`: while somebody looks through keys, the way back stays short */
+/** @param options `replace`: doesn't add an entry to the browser's history */
 export function goTo(place: Place, options: { readonly replace?: boolean } = {}): void {
   navigate(linkTo(place), options);
 }

@@ -37,7 +37,7 @@ function read(query: URLSearchParams, name: string): ByteString | null {
   try {
     return atob(base64);
   } catch {
-    // An address that somebody has cut off names nothing.
+    // A truncated URL names nothing.
     return null;
   }
 }
@@ -72,7 +72,7 @@ export function queryOf(place: Place): Readonly<Record<string, string>> {
   };
 }
 
-/** Where somebody can begin: the widest prefixes that they may read, in order. */
+/** Where the user can begin: the widest prefixes that they may read, in order. */
 export function rootsOf(grants: readonly Grant[]): readonly ByteString[] {
   const readable = grants.filter(({ verbs }) => verbs.includes("read"));
   const prefixes = [...new Set(readable.map(({ prefix }) => fromText(prefix)))].sort();

@@ -46,7 +46,7 @@ export async function readKey(
 /** For a dialog that can't show the other change itself. */
 export function changedMeanwhile(key: ByteString): Error {
   return new Error(
-    `Somebody else has just changed ${showBytes(key)}. Nothing was done: look at it first.`,
+    `Another client has just changed ${showBytes(key)}. Nothing was written. Review it first.`,
   );
 }
 
@@ -55,7 +55,7 @@ function condition(replaced: StoredValue | null): Readonly<Record<string, string
 }
 
 /**
- * Writes only if nobody else has since.
+ * Writes only if the key hasn't changed since it was read.
  * @param replaced the version that was read; null: the key must not exist
  * @returns false when the key was changed, and then does nothing. @throws KVClientError
  */

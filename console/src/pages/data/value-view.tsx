@@ -67,7 +67,7 @@ export function ValueView({ value }: { value: ByteString }): JSX.Element {
       )}
       {isCut ? (
         <p class="note">
-          This is the beginning of {formatBytes(value.length)}. Copy or download it to see all.
+          This is the beginning of {formatBytes(value.length)}. Copy or download it to see all of it.
         </p>
       ) : null}
     </div>

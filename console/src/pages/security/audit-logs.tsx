@@ -18,7 +18,7 @@ function Row({ member: { name, audit } }: { member: MemberSecurity }): JSX.Eleme
         {isFailing ? (
           <StateLabel tone="bad" text="Can’t be written" />
         ) : lost > 0 ? (
-          <StateLabel tone="warn" text="Has gaps" />
+          <StateLabel tone="warn" text="Entries missing" />
         ) : (
           <StateLabel tone="ok" text="Complete" />
         )}
@@ -46,7 +46,7 @@ export function AuditLogs({ members }: AuditLogsProps): JSX.Element {
       </div>
       {isOff ? (
         <p class="note">
-          Nobody records what clients do. <code>audit.file</code> changes that, on Kubernetes{" "}
+          The audit log is off. Turn it on with <code>audit.file</code>, or on Kubernetes with{" "}
           <code>spec.settings.audit</code>.
         </p>
       ) : (

@@ -1,4 +1,4 @@
-/** Which certificates the members show, and how long they are good for. */
+/** The members' certificates, and when they expire. */
 
 import { type CertificateHealth, certificateHealth } from "@kvcluster/client/health";
 import type { ClusterSecurity } from "@kvcluster/protocol";
@@ -50,7 +50,7 @@ export function Certificates({ security }: { security: ClusterSecurity }): JSX.E
           <thead>
             <tr>
               <th scope="col">Member</th>
-              <th scope="col">Shown to</th>
+              <th scope="col">Used for</th>
               <th scope="col">State</th>
               <th scope="col" class="num">
                 Expires in
@@ -69,8 +69,8 @@ export function Certificates({ security }: { security: ClusterSecurity }): JSX.E
       )}
       {rows.some(({ port }) => port === "client") ? null : (
         <p class="note">
-          Clients connect without TLS, so tokens and values can be read on the way.{" "}
-          <code>tls.certificateFile</code> changes that, on Kubernetes <code>spec.tls</code>.
+          Clients connect without TLS, so tokens and values can be read in transit. Set{" "}
+          <code>tls.certificateFile</code>, or on Kubernetes <code>spec.tls</code>.
         </p>
       )}
     </section>

@@ -89,7 +89,7 @@ function toRow([first, ...others]: readonly Seen[]): readonly ClientRow[] {
   return [{ subject, issuer, isAtLimit, rejected, uses: usesOf(seen) }];
 }
 
-/** By name, so that no row moves while somebody reads. Those at a limit come first. */
+/** Clients at a limit come first. The others are sorted by name, so that rows don't move. */
 export function judgeClients(
   now: ClusterSecurity,
   before: ClusterSecurity | null,

@@ -20,7 +20,7 @@ function formatOf(name: ClientLimitName): (value: number) => string {
 
 function Cell({ name, use }: { name: ClientLimitName; use: Use | undefined }): JSX.Element {
   const format = formatOf(name);
-  // On a phone, there's no room to say that nothing is limited.
+  // A phone has no space to show that nothing is limited.
   if (use === undefined) return <td class="num dim unlimited">–</td>;
   return (
     <td class="num" data-l={titles[name]}>
@@ -63,13 +63,13 @@ export function Limits({ clients }: { clients: readonly ClientRow[] }): JSX.Elem
         <span class="dim">
           {clients.length === 0
             ? "none in use"
-            : "each member counts for itself; the busiest is shown"}
+            : "limits apply per member; the busiest is shown"}
         </span>
       </div>
       {clients.length === 0 ? (
         <p class="note">
-          No client with limits has been here lately. <a href={urlOf("access")}>Policies</a> can set
-          some, so that one client can’t take the room of all others.
+          No client with limits has been active recently. <a href={urlOf("access")}>Policies</a> can set
+          limits, so that one client can’t starve the others.
         </p>
       ) : (
         <table class="list">
