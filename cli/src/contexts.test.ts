@@ -72,7 +72,7 @@ test("contexts that others can write are rejected", async () => {
   await run("context use prod");
   chmodSync(path, 0o620);
   const { code, err } = await run("get k");
-  assert.deepEqual([code, /others can write it/.test(err)], [exitCodes.usage, true]);
+  assert.deepEqual([code, /other users can write it/.test(err)], [exitCodes.usage, true]);
   chmodSync(path, 0o600);
   writeFileSync(path, "{");
   assert.match((await run("get k")).err, /isn't a configuration of kv/);

@@ -24,7 +24,7 @@ import { addTokenCommand } from "./commands/token.ts";
 import { addTopCommand } from "./commands/top.ts";
 import { EXIT_CODES_HELP, exitCodeOf, exitCodes, UsageError } from "./exit-codes.ts";
 import { version } from "./installed.ts";
-import { addLoginCommands } from "./login/login-command.ts";
+import { addLoginCommands } from "./login/command.ts";
 import { groupCommands } from "./overview.ts";
 import { outputFormats } from "./session.ts";
 import { DEFAULT_ENDPOINTS, settingsHelp } from "./settings.ts";

@@ -1,4 +1,6 @@
-/** The streams and environment of one run of `kv`. They are injected, so that runs can be tested. */
+/**
+ * The streams and environment of one run of `kv`. They are injected, so that runs can be tested.
+ */
 import type { Readable, Writable } from "node:stream";
 
 type Terminal = Writable & { readonly isTTY?: boolean; readonly columns?: number };

@@ -4,12 +4,18 @@
  * that signing in leads back to it.
  */
 import { KVClientError } from "@kvcluster/client/browser";
-import type { AccessResponse, SignInIssuer, Verb } from "@kvcluster/protocol";
+import type { AccessResponse, Grant, SignInIssuer, Verb } from "@kvcluster/protocol";
 import { type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import { ask, onTokenRejected, setToken } from "./api/request.ts";
-import { messageOf } from "./api/words.ts";
-import { grantsVerb } from "./grants.ts";
+import { messageOf } from "./api/error-message.ts";
+import { fetchJson, onTokenRejected, setToken } from "./api/request.ts";
 import { HOME, navigate } from "./route.ts";
+
+/** True when a verb is granted on any key at all; `admin` counts for the whole cluster only. */
+function grantsVerb(grants: readonly Grant[], verb: Verb): boolean {
+  return grants.some(
+    ({ prefix, verbs }) => verbs.includes(verb) && (verb !== "admin" || prefix === ""),
+  );
+}
 
 const TOKEN_NAME = "kvcluster.token";
 /** What an identity provider's response needs. It's of no use to others, and used once. */
@@ -18,7 +24,9 @@ const ATTEMPT_NAME = "kvcluster.attempt";
 export type Session =
   /** The page has just begun. */
   | { readonly type: "opening" }
-  /** @param why the last session ended, or the last attempt failed; null: there was no attempt yet */
+  /**
+   * @param why the last session ended, or the last attempt failed; null: there was no attempt yet
+   */
   | { readonly type: "signedOut"; readonly why: string | null }
   | { readonly type: "signedIn"; readonly access: AccessResponse };
 
@@ -35,7 +43,7 @@ export function may(verb: Verb): boolean {
 export async function signIn(token: string): Promise<void> {
   setToken(token);
   try {
-    const access = await ask<AccessResponse>("/v1/access");
+    const access = await fetchJson<AccessResponse>("/v1/access");
     sessionStorage.setItem(TOKEN_NAME, token);
     sessionStorage.removeItem(ATTEMPT_NAME);
     current.value = { type: "signedIn", access };
@@ -57,7 +65,7 @@ const CODE_ELSEWHERE =
 /** `make run` shows a link with a code that its balancer exchanges for a token, once. */
 async function exchangeCode(code: string): Promise<void> {
   try {
-    const { token } = await ask<{ readonly token: string }>("/balancer/sign-in", {
+    const { token } = await fetchJson<{ readonly token: string }>("/balancer/sign-in", {
       method: "POST",
       json: { code },
     });

@@ -79,7 +79,7 @@ export class AuditChain {
     }
     if (type === "cut" && position !== null) {
       const missing = position.lines - this.end.lines;
-      this.#report(`${missing} preceding lines were already missing when the node started`);
+      this.#report(`${missing} lines before it were gone when the node started`);
     }
     if (type === "request") this.entries += 1;
     if (type === "lost") this.lost += Number(/"entries":(\d+)/.exec(text)?.[1] ?? 0);
@@ -110,7 +110,7 @@ export class AuditChain {
     const { lines } = this.end;
     const [found, sealed] = [this.#unsealed, seal.lines - lines];
     if (found !== sealed) {
-      const what = found < sealed ? "missing" : "extra";
+      const what = found < sealed ? "missing" : "too many";
       this.#report(`${Math.abs(sealed - found)} lines are ${what} before this seal`);
     } else if (this.#hash.digest("hex") !== seal.hash) {
       this.#report(`the ${found} lines before this seal were changed, or moved`);
@@ -128,7 +128,7 @@ export class AuditChain {
     if (this.#sealed !== null && !isAnew) {
       const { lines, hash } = this.#sealed;
       if (start.lines === lines && start.hash === hash) return;
-      this.#report(`the log continues after line ${start.lines}, but ended with line ${lines}`);
+      this.#report(`the log goes on after line ${start.lines}, but ended with line ${lines}`);
     }
     if (isAnew && this.#unsealed > 0) {
       this.#report(`the ${this.#unsealed} lines before it have no seal`);

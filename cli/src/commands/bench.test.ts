@@ -41,7 +41,7 @@ test("kv bench measures within its limits and leaves nothing", async () => {
   ];
   const { code, out, err } = await kv(["bench", ...limits, "--json"], { env });
   assert.equal(code, 0, err);
-  assert.match(err, /^This loads http:.* as much as 4 clients can/);
+  assert.match(err, /^This puts the load of 4 clients on http:/);
   const { put, get, valueBytes } = JSON.parse(out);
   assert.deepEqual([put.requests, get.requests, valueBytes], [20, 50, 10]);
   const puts = node.received.filter((line) => line.startsWith("PUT"));

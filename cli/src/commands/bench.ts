@@ -47,7 +47,9 @@ interface Limits {
   readonly signal: AbortSignal;
 }
 
-/** Each client waits for a response before its next request. Requests in flight at the end count. */
+/**
+ * Each client waits for a response before its next request. Requests in flight at the end count.
+ */
 async function measure(
   { timeMs, count, clients, signal }: Limits,
   request: (i: number) => Promise<unknown>,

@@ -55,19 +55,19 @@ interface Verdict {
   readonly document: object;
 }
 
-interface Deed {
+interface Action {
   readonly verb: Verb;
   /** null: `admin` isn't bound to keys. */
   readonly key: string | null;
 }
 
-function describeDeed({ verb, key }: Deed): string {
+function describeAction({ verb, key }: Action): string {
   return key === null ? verb : `${verb} on ${show(Buffer.from(key))}`;
 }
 
-async function judgeOwnToken({ admin }: KVStoreClient, deed: Deed): Promise<Verdict> {
+async function judgeOwnToken({ admin }: KVStoreClient, action: Action): Promise<Verdict> {
   const { grants: all, ...about } = await admin.access();
-  const { verb, key } = deed;
+  const { verb, key } = action;
   const grants = all.filter(
     ({ prefix, verbs: granted }) =>
       granted.includes(verb) && (key === null ? prefix === "" : key.startsWith(prefix)),
@@ -75,21 +75,21 @@ async function judgeOwnToken({ admin }: KVStoreClient, deed: Deed): Promise<Verd
   const allowed = grants.length > 0;
   const why = allowed
     ? `your token has ${describeGrants(grants)}`
-    : `nothing grants your token ${describeDeed(deed)}`;
+    : `nothing grants your token ${describeAction(action)}`;
   return { allowed, why, document: { ...about, grants } };
 }
 
 async function judgeClaims(
   { admin }: KVStoreClient,
-  { as, ...deed }: Deed & { readonly as: Claims },
+  { as, ...action }: Action & { readonly as: Claims },
 ): Promise<Verdict> {
-  const { verb, key } = deed;
+  const { verb, key } = action;
   const rules = await admin.accessRules({ verb, as, ...(key === null ? {} : { key }) });
   const { policies } = rules;
   const why =
     policies.length > 0
       ? policies.map(describePolicy).join("\n     ")
-      : `no policy grants ${describeDeed(deed)}${describeTrust(rules)}`;
+      : `no policy grants ${describeAction(action)}${describeTrust(rules)}`;
   return { allowed: policies.some(({ warning }) => !warning), why, document: rules };
 }
 

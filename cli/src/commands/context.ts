@@ -20,7 +20,9 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
   const { flags, streams } = session;
   const file = readContexts(streams.env);
   if (!NAME.test(name)) {
-    throw new UsageError(`a context's name may only contain letters, digits, ".", "_" and "-", got "${name}"`);
+    throw new UsageError(
+      `a context's name may only contain letters, digits, ".", "_" and "-", got "${name}"`,
+    );
   }
   if (name === LOCAL_CONTEXT || Object.hasOwn(file.contexts, name)) {
     throw new UsageError(`the context ${name} already exists: remove it first`);

@@ -77,7 +77,9 @@ async function edit(session: Session, [key = ""]: readonly string[]): Promise<vo
         const now = await client.get(key);
         await session.note(`${key} was changed meanwhile:`);
         await printDiff(session, text, now === null ? null : textOf(now.value));
-        throw new ConditionFailedError("nothing was overwritten; edit the key again to reapply your change");
+        throw new ConditionFailedError(
+          "nothing was overwritten; edit the key again to reapply your change",
+        );
       }
       isKept = false;
       const verb = before === null ? "created" : "updated";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { until } from "../../../client/testing/http/backend.ts";
-import { listProcesses } from "./process-table.ts";
+import { listProcesses } from "./job.ts";
 
 /** Starts a child, an orphan, and a child in another session. Prints their PIDs, and its own. */
 const SCRIPT = `

@@ -149,7 +149,9 @@ function rangeToDelete(flags: DeleteFlags): RangeToDelete | null {
   if (prefix !== undefined) forms.push({ prefix });
   if (start !== undefined && end !== undefined) forms.push({ start, end });
   else if (start !== undefined || end !== undefined) {
-    throw new UsageError("--start and --end must be used together: a range delete needs both bounds");
+    throw new UsageError(
+      "--start and --end must be used together: a range delete needs both bounds",
+    );
   }
   if (forms.length > 1)
     throw new UsageError("--prefix, --start/--end and --all are mutually exclusive");
@@ -272,7 +274,10 @@ async function transact(session: Session, words: readonly string[]): Promise<voi
 async function compact(session: Session, [revision = ""]: readonly string[]): Promise<void> {
   const wanted = parseCount(revision, "the revision");
   const response = await session.withClient((client) => client.compact(wanted));
-  await session.print(response, `history before revision ${response.compactRevision} was compacted`);
+  await session.print(
+    response,
+    `history before revision ${response.compactRevision} was compacted`,
+  );
 }
 
 function addWrites(program: Command, streams: CliStreams): void {

@@ -129,10 +129,7 @@ export function addLeaseCommands(program: Command, streams: CliStreams): void {
     .command("revoke <id>")
     .description("revoke a lease and delete its keys")
     .action(actionOf(streams, revoke));
-  lease
-    .command("list")
-    .description("list all leases; needs admin")
-    .action(actionOf(streams, list));
+  lease.command("list").description("list all leases; needs admin").action(actionOf(streams, list));
   lease
     .command("show <id>")
     .description("show the remaining time of a lease, and its keys")

@@ -164,7 +164,11 @@ export function assertSeparated(command: Command, args: readonly string[]): void
 }
 
 export function addLockCommands(program: Command, streams: CliStreams): void {
-  const ttl = ["--ttl <time>", "how long it stays held if this process is killed", "10000"] as const;
+  const ttl = [
+    "--ttl <time>",
+    "how long it stays held if this process is killed",
+    "10000",
+  ] as const;
   program
     .command("lock <name> <command...>")
     .description("run a command while holding a lock: kv lock NAME -- COMMAND …")

@@ -6,10 +6,10 @@ import { createCa, issueCertificate, validForDays } from "../../../certificates/
 import { type Backend, listenOn, startBackend } from "../../../client/testing/http/backend.ts";
 import { fakeKubectl, type Response, responsesFor, secret, store } from "../../testing/kubectl.ts";
 import { exitCodes } from "../exit-codes.ts";
+import { keepFresh } from "./connect.ts";
 import { createPlugin } from "./plugin.ts";
-import { PodForwards } from "./pod-forwards.ts";
-import { keepFresh } from "./reach.ts";
-import { rollOf } from "./restart-command.ts";
+import { PodForwards } from "./port-forward.ts";
+import { rollOf } from "./restart.ts";
 
 /** A node that has one key and remembers the token. */
 async function startNode(): Promise<{ readonly node: Backend; readonly tokens: string[] }> {

@@ -9,12 +9,12 @@ import { CLUSTER_ARGUMENT, groupCommands } from "../overview.ts";
 import { addStoreCommands, runProgram, withOutput } from "../program.ts";
 import { actionOf } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
-import { addConsoleCommand } from "./console-command.ts";
-import { PodForwards } from "./pod-forwards.ts";
-import { type PluginFlags, reachCluster } from "./reach.ts";
-import { addRecoverCommand } from "./recover-command.ts";
-import { addRestartCommand } from "./restart-command.ts";
-import { addSupportBundleCommand } from "./support-bundle-command.ts";
+import { connectToCluster, type PluginFlags } from "./connect.ts";
+import { addConsoleCommand } from "./console.ts";
+import { PodForwards } from "./port-forward.ts";
+import { addRecoverCommand } from "./recover.ts";
+import { addRestartCommand } from "./restart.ts";
+import { addSupportBundleCommand } from "./support-bundle.ts";
 
 const EXAMPLES = `
 Examples:
@@ -76,7 +76,7 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
     if (ownCommands.has(command.name())) return;
     const flags = command.optsWithGlobals<PluginFlags>();
     const name = command.args.shift() ?? "";
-    command.setOptionValue("reached", await reachCluster(name, flags, parts));
+    command.setOptionValue("reached", await connectToCluster(name, flags, parts));
   });
   return program;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeKubectl, type Response, store } from "../../testing/kubectl.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { describeRecovery, type MemberReport } from "./recover-command.ts";
+import { describeRecovery, type MemberReport } from "./recover.ts";
 
 function intact(name: string, lastTerm: number, lastIndex: number): MemberReport {
   const progress = { term: lastTerm, appliedIndex: 0, commitIndex: 0, revision: 0 };

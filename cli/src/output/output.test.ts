@@ -105,6 +105,6 @@ test("a value can come from a file, and begin with @", async () => {
   await kv(["put", "k", `@${file}`], { env });
   await kv(["put", "k", "@@anna"], { env });
   const missing = await kv(["put", "k", "@anna"], { env });
-  assert.deepEqual([missing.code, /the text is @@anna/.test(missing.err)], [exitCodes.usage, true]);
+  assert.deepEqual([missing.code, /write @@anna/.test(missing.err)], [exitCodes.usage, true]);
   assert.deepEqual(bodies, ["from a file\n", "@anna"]);
 });

@@ -34,9 +34,9 @@ export function cut(text: string, width: number): string {
 }
 
 /** Takes what is missing from the widest columns. */
-function shrink(widths: readonly number[], room: number): number[] {
+function shrink(widths: readonly number[], width: number): number[] {
   const fitted = [...widths];
-  let excess = widths.reduce((sum, width) => sum + width + GAP, -GAP) - room;
+  let excess = widths.reduce((sum, column) => sum + column + GAP, -GAP) - width;
   while (excess > 0) {
     const widest = Math.max(...fitted);
     if (widest <= COLUMN_WIDTH_MIN) break;
@@ -48,14 +48,14 @@ function shrink(widths: readonly number[], room: number): number[] {
 
 /**
  * Columns as wide as their widest cell, two spaces apart.
- * @param room the terminal's width, or Infinity to cut nothing
+ * @param width the terminal's width, or Infinity to cut nothing
  */
-export function alignColumns(rows: readonly (readonly string[])[], room: number): string[] {
+export function alignColumns(rows: readonly (readonly string[])[], width: number): string[] {
   const columns = Math.max(0, ...rows.map((row) => row.length));
   const widths = Array.from({ length: columns }, (_, column) =>
     rows.reduce((width, row) => Math.max(width, widthOf(row[column] ?? "")), 0),
   );
-  const fitted = shrink(widths, room);
+  const fitted = shrink(widths, width);
   return rows.map((row) =>
     row
       .map((cell, column) => {

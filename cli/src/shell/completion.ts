@@ -38,7 +38,7 @@ function wantedByOption(option: Option): Wanted {
   return name.endsWith("-file") ? "file" : "nothing";
 }
 
-interface Place {
+interface Position {
   readonly command: Command;
   readonly arguments: number;
   /** The option whose value comes next. */
@@ -46,27 +46,27 @@ interface Place {
   readonly flags: Readonly<Record<string, string>>;
 }
 
-function follow(place: Place, word: string): Place {
-  const { command, option, flags } = place;
+function follow(position: Position, word: string): Position {
+  const { command, option, flags } = position;
   if (option !== null) {
-    return { ...place, option: null, flags: { ...flags, [option.attributeName()]: word } };
+    return { ...position, option: null, flags: { ...flags, [option.attributeName()]: word } };
   }
   if (word.startsWith("-")) {
     const [name = "", value] = word.split("=", 2);
     const found = findOption(command, name);
-    if (found === null || !found.required) return place;
-    const following = { ...place, option: found };
+    if (found === null || !found.required) return position;
+    const following = { ...position, option: found };
     return value === undefined ? following : follow(following, value);
   }
   const next = command.commands.find((one) => one.name() === word || one.aliases().includes(word));
-  if (next !== undefined && place.arguments === 0) return { ...place, command: next };
-  return { ...place, arguments: place.arguments + 1 };
+  if (next !== undefined && position.arguments === 0) return { ...position, command: next };
+  return { ...position, arguments: position.arguments + 1 };
 }
 
 /** @param words after `kv`, the last of them as far as it was typed */
 export function complete(program: Command, words: readonly string[]): Completion {
   const typed = words.at(-1) ?? "";
-  const start: Place = { command: program, arguments: 0, option: null, flags: {} };
+  const start: Position = { command: program, arguments: 0, option: null, flags: {} };
   const { command, option, flags, arguments: position } = words.slice(0, -1).reduce(follow, start);
   const startingSoFar = (all: readonly (readonly [string, string])[]): Completion["words"] =>
     all.filter(([word]) => word.startsWith(typed));

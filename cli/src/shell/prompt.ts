@@ -2,8 +2,40 @@
  * Lines that a person types at a terminal, with history and completion. While a command runs, the
  * terminal is as the command expects it, so Ctrl-C sends a signal.
  */
+
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
+import { contextPath } from "../contexts.ts";
 import type { CliStreams } from "../streams.ts";
+
+/** Lines that a shell begins with. The file has up to twice as many. */
+export const HISTORY_MAX = 1_000;
+
+/** null: there is no directory for it. */
+export function historyPath(env: Readonly<NodeJS.ProcessEnv>): string | null {
+  const config = contextPath(env);
+  return config === null ? null : join(dirname(config), "history");
+}
+
+/** The lines, newest first. */
+export function readHistory(path: string): readonly string[] {
+  if (!existsSync(path)) return [];
+  const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
+  const recent = lines.slice(-HISTORY_MAX);
+  if (lines.length > 2 * HISTORY_MAX)
+    writeFileSync(path, recent.map((line) => `${line}\n`).join(""));
+  return recent.reverse();
+}
+
+/**
+ * A line that begins with a space is skipped, as in other shells. Values may be secret: mode 0600.
+ */
+export function addToHistory(path: string, line: string): void {
+  if (line.trim() === "" || line.startsWith(" ")) return;
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  appendFileSync(path, `${line}\n`, { mode: 0o600 });
+}
 
 export type Completer = (line: string) => Promise<readonly string[]>;
 

@@ -2,13 +2,13 @@
 import { constants } from "node:os";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
-import { addPrefix, changePrefix } from "../current-prefix.ts";
 import { CommandFailedError, exitCodes, UsageError } from "../exit-codes.ts";
 import { actionOf, Session } from "../session.ts";
 import { clientOptions, currentContext, type GlobalFlags } from "../settings.ts";
 import { type CliStreams, linesOf, type ShellStreams, write } from "../streams.ts";
 import { findCompletions } from "./completion-command.ts";
-import { addToHistory, HISTORY_MAX, historyPath, readHistory } from "./history.ts";
+import { addPrefix, changePrefix } from "./current-prefix.ts";
+import { addToHistory, HISTORY_MAX, historyPath, readHistory } from "./prompt.ts";
 import { wordsOf } from "./words.ts";
 
 type Create = (streams: CliStreams, isJson?: boolean) => Command;
@@ -71,7 +71,7 @@ class Shell {
   }
 
   /** Which cluster the next command talks to, and what its keys begin with. */
-  get place(): string {
+  get label(): string {
     const { env } = this.#streams;
     const name = this.#flags.reached?.shortName ?? currentContext(this.#flags, env);
     const cluster = name ?? String(clientOptions(this.#flags, env).endpoints);
@@ -158,7 +158,7 @@ async function runPrompt(session: Session, shell: Shell): Promise<void> {
   });
   await session.note(WELCOME);
   for (;;) {
-    const line = await prompt.read(`${session.paint("bold", shell.place)}> `);
+    const line = await prompt.read(`${session.paint("bold", shell.label)}> `);
     if (line === null || line.trim() === "exit") return;
     if (path !== null) addToHistory(path, line);
     await shell.run(line, (question) => prompt.read(question));

@@ -10,7 +10,7 @@ import { type Finding, formatCount, kubectl, logsCommand, sortFindings } from ".
 import { type Operated, operatedBy } from "./operated.ts";
 
 /** As in the alert KVClusterSlowDisk. */
-const SYNC_P99_MS_MAX = 250;
+export const SYNC_P99_MS_MAX = 250;
 /** As in the alert KVClusterDiskAlmostFull. */
 export const VOLUME_USED_MAX = 0.9;
 /** In log entries, as in the alert KVClusterMemberLagging. */

@@ -10,6 +10,7 @@ export {
   type MemberHealth,
   type MemberState,
   memberHealth,
+  SYNC_P99_MS_MAX,
   VOLUME_USED_MAX,
 } from "./cluster.ts";
 export { describeRotation, describeUse, type KeyUse, keyUses } from "./encryption-keys.ts";

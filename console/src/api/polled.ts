@@ -4,7 +4,7 @@
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import { useEffect, useState } from "preact/hooks";
-import { ask } from "./request.ts";
+import { fetchJson } from "./request.ts";
 
 export interface Polled<T> {
   /** null: no response yet. */
@@ -34,7 +34,7 @@ export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
     let timer = 0;
     const next = async (): Promise<void> => {
       try {
-        const value = await ask<T>(path, { signal: left.signal, timeoutMs: 5_000 });
+        const value = await fetchJson<T>(path, { signal: left.signal, timeoutMs: 5_000 });
         setKnown({ value, responded: path, at: Date.now(), error: null });
       } catch (error) {
         if (left.signal.aborted) return;

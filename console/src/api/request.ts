@@ -110,7 +110,7 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
 }
 
 /** The document of a response. @throws KVClientError */
-export async function ask<T>(path: string, options: RequestOptions = {}): Promise<T> {
+export async function fetchJson<T>(path: string, options: RequestOptions = {}): Promise<T> {
   const response = await send(path, options);
   try {
     return decodeJson<T>(await response.text());

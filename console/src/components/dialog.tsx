@@ -5,7 +5,7 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
-import { messageOf } from "../api/words.ts";
+import { messageOf } from "../api/error-message.ts";
 
 export interface DialogProps {
   readonly title: string;

@@ -1,7 +1,7 @@
 /** Parts that are loaded when they are first shown, so that the first page comes fast. */
 import type { ComponentType, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { messageOf } from "../api/words.ts";
+import { messageOf } from "../api/error-message.ts";
 
 type Part<Props> = { readonly type: "here"; readonly Shown: ComponentType<Props> };
 type Loaded<Props> = Part<Props> | { readonly type: "failed"; readonly why: string };

@@ -5,9 +5,8 @@ import { respondingNode } from "../api/request.ts";
 import { Skeleton } from "../components/lazy.tsx";
 import { HOME, route } from "../route.ts";
 import { may, session } from "../session.ts";
-import { clusterNameOf } from "./cluster-name.ts";
 import { GoTo } from "./go-to.tsx";
-import { Header } from "./header.tsx";
+import { clusterNameOf, Header } from "./header.tsx";
 import { offeredPages, type Page, pages } from "./pages.ts";
 import { SignIn } from "./sign-in.tsx";
 

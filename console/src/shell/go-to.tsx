@@ -4,7 +4,7 @@ import type { ListPage } from "@kvcluster/protocol";
 import { type Signal, signal, useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { ask } from "../api/request.ts";
+import { fetchJson } from "../api/request.ts";
 import { navigate, urlOf } from "../route.ts";
 import { offeredPages } from "./pages.ts";
 
@@ -35,7 +35,7 @@ async function keysLike(text: string, signal: AbortSignal): Promise<readonly Pla
   const hasData = offeredPages().some(({ name }) => name === "data");
   if (text === "" || !hasData) return [];
   const query = new URLSearchParams({ prefix: text, limit: String(KEYS_MAX), keysOnly: "true" });
-  const { items } = await ask<ListPage>(`/v1/kv?${query}`, { signal });
+  const { items } = await fetchJson<ListPage>(`/v1/kv?${query}`, { signal });
   return items.flatMap(({ key }) =>
     key === undefined ? [] : [{ name: key, kind: "Key", url: urlOf("data", { key }) }],
   );

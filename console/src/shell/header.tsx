@@ -4,11 +4,16 @@ import { respondingNode } from "../api/request.ts";
 import { Icon } from "../components/icon.tsx";
 import { HOME, route, urlOf } from "../route.ts";
 import { endSession } from "../session.ts";
-import { clusterNameOf } from "./cluster-name.ts";
 import { flags } from "./flags.ts";
 import { openGoTo } from "./go-to.tsx";
 import { offeredPages } from "./pages.ts";
 import { switchTheme } from "./theme.ts";
+
+/** `prod-0` is of `prod`; nodes that are called `node-1` say nothing. */
+export function clusterNameOf(nodeName: string | null): string {
+  const [, name = ""] = /^(.+)-\d+$/.exec(nodeName ?? "") ?? [];
+  return name === "" || name === "node" ? "KVCluster" : name;
+}
 
 export function Brand(): JSX.Element {
   const name = clusterNameOf(respondingNode.value);

@@ -4,7 +4,7 @@ import type { SignInIssuer } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { ask } from "../api/request.ts";
+import { fetchJson } from "../api/request.ts";
 import { HOME } from "../route.ts";
 import { leavingFor, signIn, signInAt } from "../session.ts";
 import { Brand } from "./header.tsx";
@@ -13,7 +13,7 @@ import { Brand } from "./header.tsx";
 function Issuers(): JSX.Element | null {
   const issuers = useSignal<readonly SignInIssuer[]>([]);
   useEffect(() => {
-    ask<readonly SignInIssuer[]>(`${HOME}/issuers.json`).then(
+    fetchJson<readonly SignInIssuer[]>(`${HOME}/issuers.json`).then(
       (found) => {
         issuers.value = found;
       },

@@ -5,8 +5,8 @@
 import type { AccessResponse, AccessRules } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
+import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
-import { messageOf } from "../../api/words.ts";
 import { clock } from "../../components/countdown.tsx";
 import { formatDuration } from "../../components/formats.ts";
 import { Skeleton } from "../../components/lazy.tsx";

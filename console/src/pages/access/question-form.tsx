@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { navigate, urlOf } from "../../route.ts";
 import { type Question, questions } from "./question.ts";
 
-function ask({ verb, key }: Question): void {
+function fetchJson({ verb, key }: Question): void {
   navigate(urlOf("access", { verb, key: key === "" ? null : key }), { replace: true });
 }
 
@@ -18,7 +18,7 @@ export function QuestionForm({ question }: { question: Question }): JSX.Element 
             type="button"
             class="btn quiet"
             aria-pressed={verb === question.verb}
-            onClick={() => ask({ ...question, verb })}
+            onClick={() => fetchJson({ ...question, verb })}
           >
             {title}
           </button>
@@ -33,7 +33,7 @@ export function QuestionForm({ question }: { question: Question }): JSX.Element 
           autocomplete="off"
           spellcheck={false}
           value={question.key}
-          onInput={(event) => ask({ ...question, key: event.currentTarget.value })}
+          onInput={(event) => fetchJson({ ...question, key: event.currentTarget.value })}
         />
       )}
     </search>

@@ -34,6 +34,6 @@ test("the sentence answers the question, or tells the worst news", () => {
   assert.equal(sentenceOf("verb=write&key=a", policy), "1 policy allows writing a");
   assert.equal(sentenceOf("verb=read&key=a"), "No policies allow reading a");
   assert.equal(sentenceOf("verb=read&key=a", dead), "No policies allow reading a");
-  assert.equal(sentenceOf("", policy, dead), "1 policy matches nobody");
-  assert.equal(sentenceOf("verb=read", policy, policy), "2 policies say who may do what");
+  assert.equal(sentenceOf("", policy, dead), "1 policy matches no token");
+  assert.equal(sentenceOf("verb=read", policy, policy), "2 policies control access");
 });

@@ -4,8 +4,8 @@ import { findClusterProblems, operatedBy } from "@kvcluster/client/health";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
+import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
-import { messageOf } from "../../api/words.ts";
 import { clock } from "../../components/countdown.tsx";
 import { Findings } from "../../components/finding.tsx";
 import { formatCount } from "../../components/formats.ts";
@@ -13,7 +13,7 @@ import { Skeleton } from "../../components/lazy.tsx";
 import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route } from "../../route.ts";
 import { flagPage } from "../../shell/flags.ts";
-import { type Histories, reignsOf } from "./history.ts";
+import { type Histories, tenuresOf } from "./history.ts";
 import { Leadership } from "./leadership.tsx";
 import { Load } from "./load.tsx";
 import { Members } from "./members.tsx";
@@ -50,12 +50,12 @@ export function ClusterPage(): JSX.Element {
     );
   }
   const operated = operatedBy(status.members);
-  const reigns = reignsOf([...histories.values()], clock.value);
+  const tenures = tenuresOf([...histories.values()], clock.value);
   const moment = { nowMs: clock.value, respondedMs: at, error: error && messageOf(error) };
   const keys = Math.max(0, ...Array.from(histories.values(), (one) => one.keys));
   return (
     <div class="page">
-      <StatusSentence {...summarize(status, rows, { reigns, moment })}>
+      <StatusSentence {...summarize(status, rows, { tenures, moment })}>
         <span>
           Revision <b>{formatCount(status.node.revision)}</b>
         </span>
@@ -71,7 +71,7 @@ export function ClusterPage(): JSX.Element {
         onChanged={refresh}
       />
       <Load histories={histories} range={range} />
-      <Leadership {...{ histories, reigns, range }} names={rows.map(({ name }) => name)} />
+      <Leadership {...{ histories, tenures, range }} names={rows.map(({ name }) => name)} />
     </div>
   );
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findClusterProblems } from "@kvcluster/client/health";
 import type { LeaderChange, MemberHistory, MetricSeries } from "@kvcluster/protocol";
-import { addResponse, alignLines, foldLines, reignsOf } from "./history.ts";
+import { addResponse, alignLines, foldLines, tenuresOf } from "./history.ts";
 import { canDrain, canLead, type MemberRow, memberRows, summarize } from "./summary.ts";
 
 const none = { writes: [], transactions: [], writeMedianMs: [], writeP99Ms: [], memoryBytes: [] };
@@ -63,7 +63,7 @@ test("members whose spans end at different moments are added up", () => {
   );
 });
 
-test("a reign begins when the first member sees it, and ends when no leader is known", () => {
+test("a tenure begins when the first member sees it, and ends when no leader is known", () => {
   const change = (at: number, term: number, leader: string | null): LeaderChange => ({
     at,
     term,
@@ -71,7 +71,7 @@ test("a reign begins when the first member sees it, and ends when no leader is k
   });
   const a = member("a", { leaders: [change(3, 1, "a"), change(20, 2, "b")] });
   const b = member("b", { leaders: [change(2, 1, "a"), change(15, 2, null), change(18, 2, "b")] });
-  assert.deepEqual(reignsOf([a, b], 30), [
+  assert.deepEqual(tenuresOf([a, b], 30), [
     { term: 1, leader: "a", fromMs: 2, toMs: 15 },
     { term: 2, leader: "b", fromMs: 18, toMs: 30 },
   ]);
@@ -102,8 +102,8 @@ function summaryWithout(
   const history = { members: members.map(({ name }) => member(name)), silent };
   const observed = { status: { ...status, leader }, history };
   const moment = { nowMs: 60_000, respondedMs: 60_000, error: null };
-  const reigns = [{ term: 1, leader: "a", fromMs: 0, toMs: 60_000 }];
-  const summary = summarize(observed.status, memberRows(observed), { reigns, moment });
+  const tenures = [{ term: 1, leader: "a", fromMs: 0, toMs: 60_000 }];
+  const summary = summarize(observed.status, memberRows(observed), { tenures, moment });
   return { problems: findClusterProblems(observed), ...summary };
 }
 

@@ -29,7 +29,9 @@ function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): M
   };
 }
 
-/** Adds a response to what is known. Silent members keep their data. @param fromMs what to forget */
+/**
+ * Adds a response to what is known. Silent members keep their data. @param fromMs what to forget
+ */
 export function addResponse(
   known: Histories,
   { members }: ClusterHistory,
@@ -102,7 +104,7 @@ export function beginOf(
 }
 
 /** The period during which one member was the leader. */
-export interface Reign {
+export interface Tenure {
   readonly term: number;
   readonly leader: string;
   readonly fromMs: number;
@@ -113,7 +115,7 @@ export interface Reign {
  * Combines the members' views of the leadership. A tenure begins when the first member learns of a
  * term's leader, and ends when the next one begins or a member reports that there is no leader.
  */
-export function reignsOf(members: readonly MemberHistory[], nowMs: number): readonly Reign[] {
+export function tenuresOf(members: readonly MemberHistory[], nowMs: number): readonly Tenure[] {
   const terms = new Map<number, LeaderChange>();
   const ends: number[] = [];
   for (const { leaders } of members) {

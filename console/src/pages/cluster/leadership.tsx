@@ -2,13 +2,13 @@
 import type { JSX } from "preact";
 import { clock } from "../../components/countdown.tsx";
 import { formatDuration, formatTime } from "../../components/formats.ts";
-import { beginOf, type Histories, type Reign } from "./history.ts";
+import { beginOf, type Histories, type Tenure } from "./history.ts";
 import type { HistoryRange } from "./use-history.ts";
 
 export interface LeadershipProps {
   readonly names: readonly string[];
   readonly histories: Histories;
-  readonly reigns: readonly Reign[];
+  readonly tenures: readonly Tenure[];
   readonly range: HistoryRange;
 }
 
@@ -24,11 +24,11 @@ function momentLabels(fromMs: number, lengthMs: number): readonly string[] {
   });
 }
 
-export function Leadership({ names, histories, reigns, range }: LeadershipProps): JSX.Element {
+export function Leadership({ names, histories, tenures, range }: LeadershipProps): JSX.Element {
   const nowMs = clock.value;
   const fromMs = beginOf(histories, range, nowMs);
   const lengthMs = nowMs - fromMs;
-  const shown = reigns.filter(({ toMs }) => toMs > fromMs);
+  const shown = tenures.filter(({ toMs }) => toMs > fromMs);
   const changes = Math.max(0, shown.length - 1);
   const percent = (ms: number): string => `${(100 * ms) / lengthMs}%`;
   return (
@@ -46,15 +46,15 @@ export function Leadership({ names, histories, reigns, range }: LeadershipProps)
             <div class="lane">
               {shown
                 .filter(({ leader }) => leader === name)
-                .map((reign) => {
-                  const begin = Math.max(reign.fromMs, fromMs);
-                  const text = `Term ${reign.term}, ${formatDuration(reign.toMs - reign.fromMs)}`;
+                .map((tenure) => {
+                  const begin = Math.max(tenure.fromMs, fromMs);
+                  const text = `Term ${tenure.term}, ${formatDuration(tenure.toMs - tenure.fromMs)}`;
                   return (
                     <span
-                      key={reign.term}
-                      class={reign === reigns.at(-1) ? "now" : ""}
-                      title={`${text}, since ${formatTime(reign.fromMs)}`}
-                      style={{ left: percent(begin - fromMs), width: percent(reign.toMs - begin) }}
+                      key={tenure.term}
+                      class={tenure === tenures.at(-1) ? "now" : ""}
+                      title={`${text}, since ${formatTime(tenure.fromMs)}`}
+                      style={{ left: percent(begin - fromMs), width: percent(tenure.toMs - begin) }}
                     >
                       {text}
                     </span>

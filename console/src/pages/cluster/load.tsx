@@ -1,4 +1,5 @@
 /** Charts of the cluster's load, from the members' own metrics. */
+import { SYNC_P99_MS_MAX } from "@kvcluster/client/health";
 import type { MetricName } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { clock } from "../../components/countdown.tsx";
@@ -7,8 +8,6 @@ import { type ChartLine, LineChart } from "../../components/line-chart.tsx";
 import { navigate, urlOf } from "../../route.ts";
 import { alignLines, beginOf, foldLines, type Histories, type Lines, lastOf } from "./history.ts";
 import { type HistoryRange, ranges } from "./use-history.ts";
-
-const SLOW_SYNC_MS = 250;
 
 function formatRate(value: number): string {
   return value >= 9_999.5
@@ -77,7 +76,7 @@ function chartsOf(histories: Histories): readonly Chart[] {
   return [
     { title: "Requests", unit: "per second", format: formatRate, ...together(requests, sum) },
     { title: "Write latency", unit: "ms", format: formatMs, ...together(latency, Math.max) },
-    { title: "fsync p99", unit: "ms", format: formatMs, ...each("syncP99Ms", SLOW_SYNC_MS) },
+    { title: "fsync p99", unit: "ms", format: formatMs, ...each("syncP99Ms", SYNC_P99_MS_MAX) },
     sizeChart("Disk used", each("diskBytes", Number.POSITIVE_INFINITY)),
     sizeChart("Memory", each("memoryBytes", Number.POSITIVE_INFINITY)),
   ];

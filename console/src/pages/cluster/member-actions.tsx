@@ -1,7 +1,7 @@
 /** What can be done to a member. Each action says what will happen before it does. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { ask } from "../../api/request.ts";
+import { fetchJson } from "../../api/request.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { canLead, type MemberRow } from "./summary.ts";
 
@@ -19,7 +19,7 @@ export interface MemberActionsProps {
 const CHANGE_MS_MAX = 20_000;
 
 function handOver(target: string | null): Promise<unknown> {
-  return ask("/v1/cluster/leader", {
+  return fetchJson("/v1/cluster/leader", {
     method: "POST",
     json: target === null ? {} : { target },
     timeoutMs: CHANGE_MS_MAX,
@@ -27,7 +27,7 @@ function handOver(target: string | null): Promise<unknown> {
 }
 
 function remove(name: string): Promise<unknown> {
-  return ask(`/v1/cluster/members/${encodeURIComponent(name)}`, {
+  return fetchJson(`/v1/cluster/members/${encodeURIComponent(name)}`, {
     method: "DELETE",
     timeoutMs: CHANGE_MS_MAX,
   });
@@ -67,7 +67,10 @@ function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): J
       onConfirm={async () => {
         const path = `/v1/cluster/members/${encodeURIComponent(member.name)}/drain`;
         const duration = DRAIN_MINUTES * 60_000;
-        await ask(`${path}?duration=${duration}`, { method: "POST", timeoutMs: CHANGE_MS_MAX });
+        await fetchJson(`${path}?duration=${duration}`, {
+          method: "POST",
+          timeoutMs: CHANGE_MS_MAX,
+        });
       }}
       onClose={onDone}
     >

@@ -70,8 +70,8 @@ export function Membership({ operated, names, scheme }: MembershipProps): JSX.El
   const more = names.length + 1 + (names.length % 2);
   return (
     <p class="note membership">
-      The operator manages the members: spec.replicas of KVCluster {name} in {namespace} sets
-      how many. {describeSpare(more)}
+      The operator manages the members: spec.replicas of KVCluster {name} in {namespace} sets how
+      many. {describeSpare(more)}
       <CopyButton text={`kubectl scale kvc/${name} -n ${namespace} --replicas=${more}`}>
         Copy command for {more} members
       </CopyButton>

@@ -8,7 +8,7 @@ import {
 import type { ClusterStatus } from "@kvcluster/protocol";
 import { formatDuration, formatTime } from "../../components/formats.ts";
 import type { Tone } from "../../components/status-sentence.tsx";
-import { lastOf, type Reign } from "./history.ts";
+import { lastOf, type Tenure } from "./history.ts";
 
 export interface MemberRow extends MemberHealth {
   readonly tone: Tone;
@@ -80,7 +80,7 @@ export interface Moment {
 export function summarize(
   { leader }: ClusterStatus,
   rows: readonly MemberRow[],
-  { reigns, moment }: { readonly reigns: readonly Reign[]; readonly moment: Moment },
+  { tenures, moment }: { readonly tenures: readonly Tenure[]; readonly moment: Moment },
 ): Summary {
   const { nowMs, respondedMs, error } = moment;
   if (error !== null) {
@@ -97,8 +97,9 @@ export function summarize(
     const why = isLost ? "the quorum is lost" : "an election is in progress";
     return { tone: "bad", sentence: `No leader, so no writes: ${why}. ${present} are reachable` };
   }
-  const reign = reigns.findLast((one) => one.leader === leader.name);
-  const led = reign === undefined ? "leads" : `has led for ${formatDuration(nowMs - reign.fromMs)}`;
+  const tenure = tenures.findLast((one) => one.leader === leader.name);
+  const led =
+    tenure === undefined ? "leads" : `has led for ${formatDuration(nowMs - tenure.fromMs)}`;
   if (away.length > 0) {
     const verb = away.length > 1 ? "are" : "is";
     const sentence = `Reads and writes work, but ${listNames(away)} ${verb} unreachable`;

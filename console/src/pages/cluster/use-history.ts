@@ -2,7 +2,7 @@
 import { KVClientError } from "@kvcluster/client/browser";
 import type { ClusterHistory } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";
-import { ask } from "../../api/request.ts";
+import { fetchJson } from "../../api/request.ts";
 import { addResponse, type Histories, knownUntil } from "./history.ts";
 
 export interface HistoryRange {
@@ -37,7 +37,7 @@ export function useHistory({ lengthMs, everyMs }: HistoryRange): KnownHistory | 
     const next = async (): Promise<void> => {
       try {
         const path = `/v1/cluster/history?every=${everyMs}&since=${sinceMs}`;
-        const response = await ask<ClusterHistory>(path, { signal: left.signal });
+        const response = await fetchJson<ClusterHistory>(path, { signal: left.signal });
         members = addResponse(members, response, Date.now() - lengthMs);
         sinceMs = Math.max(sinceMs, knownUntil(response));
         setKnown({ members, silent: response.silent });

@@ -10,9 +10,9 @@ test("a new member gets the next free number", () => {
 
 test("an even number of voters bears no more failures than the odd one below it", () => {
   assert.deepEqual([2, 3, 4, 5].map(describeSpare), [
-    "2 voters can bear no failure.",
-    "3 voters can bear 1 failure.",
-    "4 voters can bear 1 failure.",
-    "5 voters can bear 2 failures.",
+    "2 voters tolerate no failures.",
+    "3 voters tolerate 1 failure.",
+    "4 voters tolerate 1 failure.",
+    "5 voters tolerate 2 failures.",
   ]);
 });

@@ -1,7 +1,7 @@
 /** Locks with their holders and waiters, and leases. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { messageOf } from "../../api/words.ts";
+import { messageOf } from "../../api/error-message.ts";
 import { Countdown, clock } from "../../components/countdown.tsx";
 import { formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
@@ -10,15 +10,15 @@ import { StateLabel } from "../../components/state-label.tsx";
 import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route, urlOf } from "../../route.ts";
 import { flagPage } from "../../shell/flags.ts";
-import { isLate, type KnownLease, type Line, type Place } from "./lines.ts";
-import { type Coordination, LEASES_MAX, useLines } from "./use-lines.ts";
+import { isLate, type KnownLease, type LockQueue, type Waiter } from "./locks.ts";
+import { type Coordination, LEASES_MAX, useLocks } from "./use-locks.ts";
 import { Watches } from "./watches.tsx";
 
 function shortId(id: string): string {
   return id.length > 9 ? `${id.slice(0, 4)}…${id.slice(-4)}` : id;
 }
 
-function nameOf({ about, lease }: Place): string {
+function nameOf({ about, lease }: Waiter): string {
   return about === "" ? `Lease ${shortId(lease.id)}` : about;
 }
 
@@ -32,12 +32,12 @@ function Remaining({ lease }: { lease: KnownLease }): JSX.Element {
   );
 }
 
-function Locks({ lines, shown }: { lines: readonly Line[]; shown: Line }): JSX.Element {
+function Locks({ locks, shown }: { locks: readonly LockQueue[]; shown: LockQueue }): JSX.Element {
   return (
     <section>
       <div class="head">
         <h2>Locks</h2>
-        <span class="dim">{lines.length}</span>
+        <span class="dim">{locks.length}</span>
       </div>
       <table class="list locks">
         <thead>
@@ -51,18 +51,18 @@ function Locks({ lines, shown }: { lines: readonly Line[]; shown: Line }): JSX.E
           </tr>
         </thead>
         <tbody>
-          {lines.map((line) => {
-            const [holder] = line.places;
+          {locks.map((lock) => {
+            const [holder] = lock.waiters;
             if (holder === undefined) return null;
-            const isShown = line === shown;
+            const isShown = lock === shown;
             return (
-              <tr key={line.name} class={isShown ? "on" : ""}>
+              <tr key={lock.name} class={isShown ? "on" : ""}>
                 <td>
                   <a
-                    href={urlOf("coordination", { lock: line.name })}
+                    href={urlOf("coordination", { lock: lock.name })}
                     aria-current={isShown ? "true" : undefined}
                   >
-                    {line.name}
+                    {lock.name}
                   </a>
                 </td>
                 <td>{nameOf(holder)}</td>
@@ -70,7 +70,7 @@ function Locks({ lines, shown }: { lines: readonly Line[]; shown: Line }): JSX.E
                   <Remaining lease={holder.lease} />
                 </td>
                 <td class="num" data-l="Waiting">
-                  {line.places.length - 1}
+                  {lock.waiters.length - 1}
                 </td>
               </tr>
             );
@@ -81,21 +81,21 @@ function Locks({ lines, shown }: { lines: readonly Line[]; shown: Line }): JSX.E
   );
 }
 
-function Queue({ line: { name, places } }: { line: Line }): JSX.Element {
+function Queue({ lock: { name, waiters } }: { lock: LockQueue }): JSX.Element {
   return (
     <section aria-label={`Who holds ${name} and who waits`}>
       <div class="head">
         <h2>{name}</h2>
       </div>
       <ol class="queue">
-        {places.map((place, at) => (
-          <li key={place.lease.id}>
+        {waiters.map((waiter, at) => (
+          <li key={waiter.lease.id}>
             <i>{at === 0 ? <Icon name="lock" /> : at}</i>
-            <span class="cut">{nameOf(place)}</span>
-            <Countdown endsAt={place.lease.endsAt} ofMs={place.lease.ttlMs} />
+            <span class="cut">{nameOf(waiter)}</span>
+            <Countdown endsAt={waiter.lease.endsAt} ofMs={waiter.lease.ttlMs} />
             <small>
               {at === 0 ? "Holder" : at === 1 ? "Next waiter" : "Waiter"} · fencing token{" "}
-              {formatCount(place.token)}
+              {formatCount(waiter.token)}
             </small>
           </li>
         ))}
@@ -147,19 +147,22 @@ function plural(count: number, one: string, many: string): string {
   return count === 1 ? `1 ${one}` : `${formatCount(count)} ${many}`;
 }
 
-function sentenceOf({ lines, leases }: Coordination, late: Line | undefined): string {
+function sentenceOf({ locks, leases }: Coordination, late: LockQueue | undefined): string {
   if (leases.length === 0) return "No locks are held, and there are no leases";
-  const waiting = lines.reduce((sum, { places }) => sum + places.length - 1, 0);
-  const held = plural(lines.length, "lock is held", "locks are held");
-  const wait = waiting === 0 ? "no client is waiting" : plural(waiting, "client is waiting", "clients are waiting");
+  const waiting = locks.reduce((sum, { waiters }) => sum + waiters.length - 1, 0);
+  const held = plural(locks.length, "lock is held", "locks are held");
+  const wait =
+    waiting === 0
+      ? "no client is waiting"
+      : plural(waiting, "client is waiting", "clients are waiting");
   return late === undefined
     ? `${held}, ${wait}`
     : `${held}, ${wait}. The holder of ${late.name} stopped renewing`;
 }
 
 export function CoordinationPage(): JSX.Element {
-  const { value, error } = useLines();
-  const late = value?.lines.find(({ places: [holder] }) => {
+  const { value, error } = useLocks();
+  const late = value?.locks.find(({ waiters: [holder] }) => {
     return holder !== undefined && isLate(holder.lease, clock.value);
   });
   const isFlagged = late !== undefined;
@@ -173,7 +176,7 @@ export function CoordinationPage(): JSX.Element {
     );
   }
   const wanted = route.value.query.get("lock");
-  const shown = value.lines.find(({ name }) => name === wanted) ?? value.lines[0];
+  const shown = value.locks.find(({ name }) => name === wanted) ?? value.locks[0];
   const stale = "The cluster isn’t responding. Showing its last known state";
   return (
     <div class="page">
@@ -187,8 +190,8 @@ export function CoordinationPage(): JSX.Element {
         </p>
       ) : (
         <div class="split">
-          <Locks lines={value.lines} shown={shown} />
-          <Queue line={shown} />
+          <Locks locks={value.locks} shown={shown} />
+          <Queue lock={shown} />
         </div>
       )}
       {value.leases.length === 0 ? null : <Leases {...value} />}

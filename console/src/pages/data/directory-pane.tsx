@@ -2,8 +2,8 @@
 import type { BatchOperation } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { ask } from "../../api/request.ts";
-import { messageOf } from "../../api/words.ts";
+import { messageOf } from "../../api/error-message.ts";
+import { fetchJson } from "../../api/request.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { formatBytes, formatCount } from "../../components/formats.ts";
 import { type ByteString, showBytes } from "./byte-string.ts";
@@ -55,7 +55,7 @@ async function importAll(
 ): Promise<void> {
   for (const batch of toBatches(operations)) {
     if (!isWanted()) return;
-    await ask("/v1/batch", { method: "POST", json: { operations: batch } });
+    await fetchJson("/v1/batch", { method: "POST", json: { operations: batch } });
     onWritten(batch.length);
   }
 }

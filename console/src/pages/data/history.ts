@@ -4,7 +4,7 @@
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import { useEffect, useState } from "preact/hooks";
-import { messageOf } from "../../api/words.ts";
+import { messageOf } from "../../api/error-message.ts";
 import type { ByteString } from "./byte-string.ts";
 import { readKey, type StoredValue } from "./stored-key.ts";
 

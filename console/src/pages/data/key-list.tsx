@@ -3,7 +3,7 @@ import type { Signal } from "@preact/signals";
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useCallback, useEffect, useRef } from "preact/hooks";
-import { messageOf } from "../../api/words.ts";
+import { messageOf } from "../../api/error-message.ts";
 import { type Column, DataTable } from "../../components/data-table.tsx";
 import { formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
@@ -14,7 +14,7 @@ import { type Level, useLevel } from "./level.ts";
 import type { LevelRow } from "./level-rows.ts";
 import { goTo, linkTo } from "./links.ts";
 import type { Place } from "./place.ts";
-import { summarize } from "./value-format.ts";
+import { summarize } from "./value/value-format.ts";
 
 /** Rows that are shown as gray bars while the next page is on its way. */
 const WAITING_ROWS = 4;

@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { messageOf } from "../../api/words.ts";
+import { messageOf } from "../../api/error-message.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { formatBytes, formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
@@ -11,15 +11,15 @@ import { LongName } from "../../components/long-name.tsx";
 import { isShortcut } from "../../shell/go-to.tsx";
 import { type ByteString, showBytes, toBytes, toText } from "./byte-string.ts";
 import { download } from "./download.ts";
-import { toDraft } from "./draft-text.ts";
-import { drafts, EditValue } from "./edit-value.tsx";
 import { isCompacted } from "./history.ts";
 import type { Level } from "./level.ts";
 import { linkTo, mayWrite } from "./links.ts";
 import { directoryOf, type Place } from "./place.ts";
 import { changedMeanwhile, deleteKey, readKey, type StoredValue, writeKey } from "./stored-key.ts";
 import { TimeTravel } from "./time-travel.tsx";
-import { ValueView } from "./value-view.tsx";
+import { toDraft } from "./value/draft-text.ts";
+import { drafts, EditValue } from "./value/edit-value.tsx";
+import { ValueView } from "./value/value-view.tsx";
 
 export type Read =
   | { readonly type: "reading" }

@@ -5,7 +5,7 @@
 import type { ListPage, WatchedChange } from "@kvcluster/protocol";
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { ask } from "../../api/request.ts";
+import { fetchJson } from "../../api/request.ts";
 import { watch } from "../../api/watch.ts";
 import { type ByteString, fromJson, inQuery } from "./byte-string.ts";
 import { applyChanges, type KnownRows, rowsOf } from "./level-rows.ts";
@@ -90,7 +90,7 @@ export class Level {
       ...(at === null || this.#next !== null ? [] : [`revision=${at}`]),
     ];
     const { signal } = this.#left;
-    const page = await ask<ListPage>(`/v1/kv?${parameters.join("&")}`, { signal });
+    const page = await fetchJson<ListPage>(`/v1/kv?${parameters.join("&")}`, { signal });
     this.#next = page.continue ?? null;
     const isComplete = this.#next === null;
     const known = { rows: [...this.state.value.rows, ...rowsOf(page)], isComplete };

@@ -1,6 +1,6 @@
 /** Reads all keys below a prefix at one revision, page by page. */
 import type { ListItem, ListPage } from "@kvcluster/protocol";
-import { ask } from "../../api/request.ts";
+import { fetchJson } from "../../api/request.ts";
 import { type ByteString, inQuery } from "./byte-string.ts";
 
 const PAGE_ROWS = 1_000;
@@ -9,7 +9,9 @@ const PAGE_ROWS = 1_000;
 export async function* listAll(prefix: ByteString, at: number | null): AsyncGenerator<ListItem> {
   let rest = at === null ? "" : `&revision=${at}`;
   for (;;) {
-    const page = await ask<ListPage>(`/v1/kv?prefix=${inQuery(prefix)}&limit=${PAGE_ROWS}${rest}`);
+    const page = await fetchJson<ListPage>(
+      `/v1/kv?prefix=${inQuery(prefix)}&limit=${PAGE_ROWS}${rest}`,
+    );
     yield* page.items;
     if (page.continue === undefined) return;
     rest = `&continue=${page.continue}`;

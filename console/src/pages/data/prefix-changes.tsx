@@ -1,11 +1,11 @@
 /** Which keys below a prefix differ between two revisions, and how. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import { messageOf } from "../../api/words.ts";
+import { messageOf } from "../../api/error-message.ts";
 import { formatCount } from "../../components/formats.ts";
 import { type ByteString, fromJson, showBytes } from "./byte-string.ts";
-import { DiffView } from "./diff-view.tsx";
 import { listAll } from "./list-all.ts";
+import { DiffView } from "./value/diff-view.tsx";
 
 /** The tab holds the keys and values of both revisions. */
 const COMPARED_KEYS_MAX = 20_000;

@@ -5,12 +5,12 @@ import { useEffect } from "preact/hooks";
 import { Dialog } from "../../components/dialog.tsx";
 import { formatCount } from "../../components/formats.ts";
 import { type ByteString, showBytes, showText } from "./byte-string.ts";
-import { DiffView } from "./diff-view.tsx";
-import { describeChange } from "./difference.ts";
 import { useHistory } from "./history.ts";
 import { linkTo, mayWrite } from "./links.ts";
 import type { Place } from "./place.ts";
 import { changedMeanwhile, type StoredValue, writeKey } from "./stored-key.ts";
+import { DiffView } from "./value/diff-view.tsx";
+import { describeChange } from "./value/difference.ts";
 
 interface SliderProps {
   readonly count: number;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterSecurity, LimitedClient } from "@kvcluster/protocol";
-import { judgeClients } from "./clients.ts";
+import { clientUsage } from "./clients.ts";
 
 const client = {
   ...{ subject: "b", issuer: "i", limits: { requestsPerSecond: 10, watches: 5 } },
@@ -29,7 +29,7 @@ function respondAt(
 test("the busiest member counts, since each has its own limits", () => {
   const before = respondAt(0, [{}], [{}]);
   const now = respondAt(5, [{ requestsServed: 110, watches: 4 }], [{ requestsServed: 140 }]);
-  const [row, ...others] = judgeClients(now, before);
+  const [row, ...others] = clientUsage(now, before);
   assert.deepEqual(others, []);
   assert.deepEqual(Object.fromEntries(row?.uses ?? []), {
     requestsPerSecond: { used: 8, limit: 10 },
@@ -41,7 +41,7 @@ test("the busiest member counts, since each has its own limits", () => {
 test("a rate is unknown at first, and after a restart", () => {
   const restarted = respondAt(5, [{ requestsServed: 1 }]);
   for (const before of [null, respondAt(0, []), respondAt(0, [{}])]) {
-    const [row] = judgeClients(restarted, before);
+    const [row] = clientUsage(restarted, before);
     assert.deepEqual(row?.uses.get("requestsPerSecond"), { used: null, limit: 10 });
   }
 });
@@ -50,7 +50,7 @@ test("who was rejected of late comes first", () => {
   const before = respondAt(0, [{}, { subject: "a" }, { subject: "c" }]);
   const now = respondAt(5, [{}, { subject: "a" }, { subject: "c", rejected: 4 }]);
   assert.deepEqual(
-    judgeClients(now, before).map(({ subject }) => subject),
+    clientUsage(now, before).map(({ subject }) => subject),
     ["c", "a", "b"],
   );
 });

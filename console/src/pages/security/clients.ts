@@ -90,7 +90,7 @@ function toRow([first, ...others]: readonly Seen[]): readonly ClientRow[] {
 }
 
 /** Clients at a limit come first. The others are sorted by name, so that rows don't move. */
-export function judgeClients(
+export function clientUsage(
   now: ClusterSecurity,
   before: ClusterSecurity | null,
 ): readonly ClientRow[] {

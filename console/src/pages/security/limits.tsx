@@ -61,15 +61,13 @@ export function Limits({ clients }: { clients: readonly ClientRow[] }): JSX.Elem
       <div class="head">
         <h2>Limits</h2>
         <span class="dim">
-          {clients.length === 0
-            ? "none in use"
-            : "limits apply per member; the busiest is shown"}
+          {clients.length === 0 ? "none in use" : "limits apply per member; the busiest is shown"}
         </span>
       </div>
       {clients.length === 0 ? (
         <p class="note">
-          No client with limits has been active recently. <a href={urlOf("access")}>Policies</a> can set
-          limits, so that one client can’t starve the others.
+          No client with limits has been active recently. <a href={urlOf("access")}>Policies</a> can
+          set limits, so that one client can’t starve the others.
         </p>
       ) : (
         <table class="list">

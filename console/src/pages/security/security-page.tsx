@@ -3,8 +3,8 @@ import { findSecurityProblems, operatedBy } from "@kvcluster/client/health";
 import type { ClusterSecurity, ClusterStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
+import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
-import { messageOf } from "../../api/words.ts";
 import { Findings } from "../../components/finding.tsx";
 import { formatTime } from "../../components/formats.ts";
 import { Skeleton } from "../../components/lazy.tsx";
@@ -12,7 +12,7 @@ import { StatusSentence } from "../../components/status-sentence.tsx";
 import { flagPage } from "../../shell/flags.ts";
 import { AuditLogs } from "./audit-logs.tsx";
 import { Certificates } from "./certificates.tsx";
-import { judgeClients } from "./clients.ts";
+import { clientUsage } from "./clients.ts";
 import { EncryptionKeys } from "./encryption-keys.tsx";
 import { Limits } from "./limits.tsx";
 import { summarize } from "./summary.ts";
@@ -58,7 +58,7 @@ export function SecurityPage(): JSX.Element {
         <Certificates security={value} />
         <EncryptionKeys security={value} />
       </div>
-      <Limits clients={judgeClients(value, before)} />
+      <Limits clients={clientUsage(value, before)} />
       <AuditLogs members={value.members} />
     </div>
   );

@@ -1,7 +1,7 @@
 /** What differs between two versions of a value: line by line, and in a few words. Pure. */
 import { structuredPatch } from "diff";
-import type { CodeLine } from "../../components/code-view.tsx";
-import { type ByteString, toText } from "./byte-string.ts";
+import type { CodeLine } from "../../../components/code-view.tsx";
+import { type ByteString, toText } from "../byte-string.ts";
 import { flattenJson, formatOf, textIn } from "./value-format.ts";
 
 const CONTEXT_LINES = 3;

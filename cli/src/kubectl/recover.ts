@@ -10,8 +10,8 @@ import { UsageError } from "../exit-codes.ts";
 import { toYaml } from "../output/yaml.ts";
 import { actionOf, createClient, Session } from "../session.ts";
 import { parseDuration, type ReachedCluster } from "../settings.ts";
+import { connectToCluster, findCluster, type KVCluster, type PluginParts } from "./connect.ts";
 import type { Kubectl } from "./kubectl.ts";
-import { findCluster, type KVCluster, type PluginParts, reachCluster } from "./reach.ts";
 
 const POLL_MS = 2_000;
 const RESOURCE = "kvrestores.kvcluster.io";
@@ -92,7 +92,7 @@ async function queryMembers(
 ): Promise<readonly MemberReport[]> {
   const names = cluster.pods.toSorted();
   try {
-    const reached = await reachCluster(cluster.name, session.flags, parts);
+    const reached = await connectToCluster(cluster.name, session.flags, parts);
     return await Promise.all(names.map((name) => queryMember(reached, cluster, name)));
   } catch (error) {
     // No pod may be running. The operator reads the volumes without them.

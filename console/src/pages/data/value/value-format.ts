@@ -2,8 +2,8 @@
  * Values as people read them: JSON, YAML, text or hex. What is shown always has the same tokens as
  * what is stored: numbers aren't rounded, and names that occur twice stay. Pure.
  */
-import type { Language } from "../../components/highlight.ts";
-import { type ByteString, showBytes, showText, toText } from "./byte-string.ts";
+import type { Language } from "../../../components/highlight.ts";
+import { type ByteString, showBytes, showText, toText } from "../byte-string.ts";
 
 export type ValueFormat = Language | "hex";
 

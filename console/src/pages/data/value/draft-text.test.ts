@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromText, toText } from "./byte-string.ts";
+import { fromText, toText } from "../byte-string.ts";
 import { fromDraft, toDraft } from "./draft-text.ts";
 
 /** Changes a value as the editor does, which ends every line with \n. */

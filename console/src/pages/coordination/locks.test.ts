@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isLate, type KnownLease, lineNamesOf, lineOf } from "./lines.ts";
+import { isLate, type KnownLease, lockNamesOf, lockQueueOf } from "./locks.ts";
 
 function lease(id: string, ...keys: string[]): KnownLease {
   return {
@@ -12,7 +12,11 @@ function lease(id: string, ...keys: string[]): KnownLease {
   };
 }
 
-function item(key: string, createRevision: number, value = ""): Parameters<typeof lineOf>[1][0] {
+function item(
+  key: string,
+  createRevision: number,
+  value = "",
+): Parameters<typeof lockQueueOf>[1][0] {
   return {
     key,
     lease: key.slice(2),
@@ -24,15 +28,15 @@ function item(key: string, createRevision: number, value = ""): Parameters<typeo
 }
 
 test("a lock is a key that ends in the hexadecimal ID of its own lease", () => {
-  assert.deepEqual(lineNamesOf(lease("26", "deploy/web/1a", "session/26", "1a")), ["deploy/web"]);
+  assert.deepEqual(lockNamesOf(lease("26", "deploy/web/1a", "session/26", "1a")), ["deploy/web"]);
 });
 
-test("the oldest place holds the lock, and the others wait in their order", () => {
+test("the oldest key holds the lock, and the others wait in their order", () => {
   const leases = new Map(["7", "8", "9"].map((id) => [id, lease(id)]));
   const items = [item("a/9", 3), item("a/7", 5), item("a/8", 1, "é"), item("a/other", 2)];
-  const { places } = lineOf("a", items, leases);
+  const { waiters } = lockQueueOf("a", items, leases);
   assert.deepEqual(
-    places.map(({ lease: { id }, token, about }) => [id, token, about]),
+    waiters.map(({ lease: { id }, token, about }) => [id, token, about]),
     [
       ["8", 1, "é"],
       ["9", 3, ""],

@@ -6,7 +6,6 @@ import { secure } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { withStops } from "../commands/lock.ts";
 import { actionOf, type Session } from "../session.ts";
-import { ConsoleServer } from "./console-server.ts";
 import {
   findAuth,
   findCluster,
@@ -15,7 +14,8 @@ import {
   NODE_PORT,
   openAny,
   type PluginParts,
-} from "./reach.ts";
+} from "./connect.ts";
+import { ConsoleServer } from "./console-server.ts";
 
 /** A working day, as with `make run`. */
 const TOKEN_TTL_SECONDS = 12 * 3_600;
@@ -84,7 +84,10 @@ export function addConsoleCommand(program: Command, { streams, forwards }: Plugi
     .command("console")
     .description("open the web console in the browser, signed in, until Ctrl-C")
     .summary("open the web console, signed in")
-    .option("--no-open", "only print the link: other users of this machine can see a browser's arguments")
+    .option(
+      "--no-open",
+      "only print the link: other users of this machine can see a browser's arguments",
+    )
     .action(
       actionOf<ConsoleFlags>(streams, (session, words, flags) =>
         openConsole(session, words, { flags, forwards }),

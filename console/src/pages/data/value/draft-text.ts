@@ -2,7 +2,7 @@
  * A value as text in an editor, and back. Only what the user edits may change: the editor
  * knows no other line end than \n, and JSON on one line is set out on several. Pure.
  */
-import { type ByteString, fromText, toText } from "./byte-string.ts";
+import { type ByteString, fromText, toText } from "../byte-string.ts";
 import { compactJson, formatOf, isOneLine, textIn } from "./value-format.ts";
 
 /** null: the value would be damaged, since it's no text, or its lines end in different ways. */

@@ -18,8 +18,14 @@ import { version } from "../installed.ts";
 import { toYaml } from "../output/yaml.ts";
 import { actionOf, createClient, type Session } from "../session.ts";
 import type { ReachedCluster } from "../settings.ts";
+import {
+  connectToCluster,
+  findAuth,
+  findCluster,
+  type KVCluster,
+  type PluginParts,
+} from "./connect.ts";
 import type { Kubectl } from "./kubectl.ts";
-import { findAuth, findCluster, type KVCluster, type PluginParts, reachCluster } from "./reach.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
 /** Of each container: the newest lines. */
@@ -207,7 +213,7 @@ async function makeBundle(
   const { cluster, flags, kubectl } = await findCluster(name, session.flags, session.streams);
   const pods = await podsOf(kubectl, cluster);
   const collection = { kubectl, cluster, pods, forwards: parts.forwards };
-  const reached = await reachCluster(name, flags, parts).catch(
+  const reached = await connectToCluster(name, flags, parts).catch(
     (error: unknown) => new Error(messageOf(error), { cause: error }),
   );
   const auth =

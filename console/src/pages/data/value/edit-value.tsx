@@ -5,17 +5,17 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { messageOf } from "../../api/words.ts";
-import { formatCount } from "../../components/formats.ts";
-import { lazy } from "../../components/lazy.tsx";
-import { type ByteString, fromText } from "./byte-string.ts";
+import { messageOf } from "../../../api/error-message.ts";
+import { formatCount } from "../../../components/formats.ts";
+import { lazy } from "../../../components/lazy.tsx";
+import { type ByteString, fromText } from "../byte-string.ts";
+import { type StoredValue, writeKey } from "../stored-key.ts";
 import { DiffView } from "./diff-view.tsx";
 import { fromDraft, toDraft } from "./draft-text.ts";
-import { type StoredValue, writeKey } from "./stored-key.ts";
 import { formatOf } from "./value-format.ts";
 
 const CodeEditor = lazy(() =>
-  import("../../components/code-editor.tsx").then((it) => it.CodeEditor),
+  import("../../../components/code-editor.tsx").then((it) => it.CodeEditor),
 );
 
 interface Draft {

@@ -1,8 +1,8 @@
 /** What two versions of a value differ in. */
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { CodeView } from "../../components/code-view.tsx";
-import type { ByteString } from "./byte-string.ts";
+import { CodeView } from "../../../components/code-view.tsx";
+import type { ByteString } from "../byte-string.ts";
 import { diffLines } from "./difference.ts";
 
 export interface DiffViewProps {

@@ -2,8 +2,8 @@
 import { KVClientError } from "@kvcluster/client/browser";
 import type { LeaseDetails, LeaseList, ListPage } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";
-import { ask } from "../../api/request.ts";
-import { type KnownLease, type Line, lineNamesOf, lineOf } from "./lines.ts";
+import { fetchJson } from "../../api/request.ts";
+import { type KnownLease, type LockQueue, lockNamesOf, lockQueueOf } from "./locks.ts";
 
 /** Each one costs a request, so longer lists are cut off here. */
 export const LEASES_MAX = 100;
@@ -14,11 +14,11 @@ export interface Coordination {
   readonly leases: readonly KnownLease[];
   /** Beyond `leasesMax`. */
   readonly isCut: boolean;
-  readonly lines: readonly Line[];
+  readonly locks: readonly LockQueue[];
 }
 
 /** In the order of `items`, a few at a time. */
-async function askAll<T, R>(
+async function fetchAll<T, R>(
   items: readonly T[],
   one: (item: T) => Promise<R | null>,
 ): Promise<readonly R[]> {
@@ -37,7 +37,7 @@ async function askAll<T, R>(
 async function askLease(id: string, signal: AbortSignal): Promise<KnownLease | null> {
   const askedAt = Date.now();
   try {
-    const details = await ask<LeaseDetails>(`/v1/leases/${id}`, { signal });
+    const details = await fetchJson<LeaseDetails>(`/v1/leases/${id}`, { signal });
     return { ...details, endsAt: askedAt + details.remainingMs };
   } catch (error) {
     // It has ended since the list was made.
@@ -46,27 +46,27 @@ async function askLease(id: string, signal: AbortSignal): Promise<KnownLease | n
   }
 }
 
-async function askLine(
+async function fetchQueue(
   name: string,
   leases: ReadonlyMap<string, KnownLease>,
   signal: AbortSignal,
-): Promise<Line> {
+): Promise<LockQueue> {
   const query = new URLSearchParams({ prefix: `${name}/`, limit: "200" });
-  const { items } = await ask<ListPage>(`/v1/kv?${query}`, { signal });
-  return lineOf(name, items, leases);
+  const { items } = await fetchJson<ListPage>(`/v1/kv?${query}`, { signal });
+  return lockQueueOf(name, items, leases);
 }
 
 async function askEverything(signal: AbortSignal): Promise<Coordination> {
-  const list = await ask<LeaseList>("/v1/leases", { signal });
+  const list = await fetchJson<LeaseList>("/v1/leases", { signal });
   const ids = list.leases.slice(0, LEASES_MAX).map(({ id }) => id);
-  const leases = await askAll(ids, (id) => askLease(id, signal));
+  const leases = await fetchAll(ids, (id) => askLease(id, signal));
   const byId = new Map(leases.map((lease) => [lease.id, lease]));
-  const names = [...new Set(leases.flatMap(lineNamesOf))].sort();
-  const lines = await askAll(names, (name) => askLine(name, byId, signal));
+  const names = [...new Set(leases.flatMap(lockNamesOf))].sort();
+  const locks = await fetchAll(names, (name) => fetchQueue(name, byId, signal));
   return {
     leases: leases.toSorted((a, b) => a.endsAt - b.endsAt),
     isCut: list.leases.length > LEASES_MAX || list.next !== undefined,
-    lines: lines.filter(({ places }) => places.length > 0),
+    locks: locks.filter(({ waiters }) => waiters.length > 0),
   };
 }
 
@@ -75,7 +75,7 @@ export interface KnownCoordination {
   readonly error: KVClientError | null;
 }
 
-export function useLines(): KnownCoordination {
+export function useLocks(): KnownCoordination {
   const [known, setKnown] = useState<KnownCoordination>({ value: null, error: null });
   useEffect(() => {
     const left = new AbortController();

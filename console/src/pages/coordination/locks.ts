@@ -11,7 +11,7 @@ export interface KnownLease extends LeaseDetails {
 }
 
 /** The holder of a lock, or a client that waits for it. */
-export interface Place {
+export interface Waiter {
   readonly lease: KnownLease;
   /** The fencing token, which is larger than that of every earlier holder. */
   readonly token: number;
@@ -19,10 +19,10 @@ export interface Place {
   readonly about: string;
 }
 
-export interface Line {
+export interface LockQueue {
   readonly name: string;
   /** The holder, and then the waiters in order. */
-  readonly places: readonly Place[];
+  readonly waiters: readonly Waiter[];
 }
 
 /** With less than this share of its TTL left, a renewal is late: clients renew after a third. */
@@ -33,7 +33,7 @@ export function isLate({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean {
 }
 
 /** The names of the locks that a lease holds or waits for. */
-export function lineNamesOf({ id, keys }: LeaseDetails): readonly string[] {
+export function lockNamesOf({ id, keys }: LeaseDetails): readonly string[] {
   const suffix = lockKeySuffix(id);
   return keys.flatMap(({ key }) => (key?.endsWith(suffix) ? [key.slice(0, -suffix.length)] : []));
 }
@@ -45,15 +45,15 @@ function decode(value: string | undefined): string {
 }
 
 /** @param items the keys of the lock's queue, in any order */
-export function lineOf(
+export function lockQueueOf(
   name: string,
   items: readonly ListItem[],
   leases: ReadonlyMap<string, KnownLease>,
-): Line {
-  const places = items.flatMap((item): Place[] => {
+): LockQueue {
+  const waiters = items.flatMap((item): Waiter[] => {
     const lease = leases.get(item.lease ?? "");
     if (lease === undefined) return [];
     return [{ lease, token: item.createRevision, about: decode(item.value) }];
   });
-  return { name, places: places.sort((a, b) => a.token - b.token) };
+  return { name, waiters: waiters.sort((a, b) => a.token - b.token) };
 }

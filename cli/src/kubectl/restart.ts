@@ -4,8 +4,8 @@ import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { actionOf, type Session } from "../session.ts";
 import { parseDuration } from "../settings.ts";
+import { findCluster, type PluginParts } from "./connect.ts";
 import type { Kubectl } from "./kubectl.ts";
-import { findCluster, type PluginParts } from "./reach.ts";
 
 const POLL_MS = 2_000;
 

@@ -8,7 +8,7 @@ import { NotFoundError } from "../exit-codes.ts";
 import { assertNamed, type ReachedCluster } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 import { Kubectl, type KubeFlags } from "./kubectl.ts";
-import type { PodForwards } from "./pod-forwards.ts";
+import type { PodForwards } from "./port-forward.ts";
 
 export interface PluginFlags extends KubeFlags {
   readonly serviceAccount?: string;
@@ -206,7 +206,7 @@ export function hostOf({ name, namespace }: KVCluster, pod: string): string {
 }
 
 /** The members' addresses are those that they have for each other, through a tunnel. */
-export async function reachCluster(
+export async function connectToCluster(
   name: string,
   given: PluginFlags,
   { streams, forwards }: PluginParts,

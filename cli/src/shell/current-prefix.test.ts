@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import jwt from "jsonwebtoken";
-import { startBackend } from "../../client/testing/http/backend.ts";
-import { kv, makeDirectory } from "../testing/cli.ts";
+import { startBackend } from "../../../client/testing/http/backend.ts";
+import { kv, makeDirectory } from "../../testing/cli.ts";
+import { exitCodes } from "../exit-codes.ts";
 import { changePrefix } from "./current-prefix.ts";
-import { exitCodes } from "./exit-codes.ts";
 
 test("cd leads into a prefix, back, and to the start", () => {
   const path = ["app", "users/", "..", "../web", "v1:", "..", "ключ", "/"];

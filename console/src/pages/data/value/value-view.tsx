@@ -2,10 +2,10 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { CodeView, toLines } from "../../components/code-view.tsx";
-import { formatBytes } from "../../components/formats.ts";
-import type { Language } from "../../components/highlight.ts";
-import { type ByteString, toText } from "./byte-string.ts";
+import { CodeView, toLines } from "../../../components/code-view.tsx";
+import { formatBytes } from "../../../components/formats.ts";
+import type { Language } from "../../../components/highlight.ts";
+import { type ByteString, toText } from "../byte-string.ts";
 import { beginOf, formatNames, formatOf, textIn, type ValueFormat } from "./value-format.ts";
 
 const LINES_MAX = 1_000;
@@ -67,7 +67,8 @@ export function ValueView({ value }: { value: ByteString }): JSX.Element {
       )}
       {isCut ? (
         <p class="note">
-          This is the beginning of {formatBytes(value.length)}. Copy or download it to see all of it.
+          This is the beginning of {formatBytes(value.length)}. Copy or download it to see all of
+          it.
         </p>
       ) : null}
     </div>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromBytes, fromText, showBytes, toBytes } from "./byte-string.ts";
+import { fromBytes, fromText, showBytes, toBytes } from "../byte-string.ts";
 import { compactJson, formatOf, indentJson, summarize, textIn } from "./value-format.ts";
 
 test("the format of a value is found from what is in it", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromText } from "./byte-string.ts";
+import { fromText } from "../byte-string.ts";
 import { describeChange, diffLines } from "./difference.ts";
 
 test("a change is summed up in a few words", () => {
@@ -10,8 +10,8 @@ test("a change is summed up in a few words", () => {
   assert.equal(describeChange(before, after), words);
   assert.equal(describeChange("900", "901"), "900 → 901");
   assert.equal(describeChange(null, after), "created");
-  assert.equal(describeChange("a", "a"), "written again");
-  assert.equal(describeChange('{"a":1}', '{ "a": 1 }'), "written differently");
+  assert.equal(describeChange("a", "a"), "same value");
+  assert.equal(describeChange('{"a":1}', '{ "a": 1 }'), "reformatted");
   assert.equal(describeChange("a b", "a b c"), "2 bytes longer");
 });
 
