@@ -85,7 +85,8 @@ function readSafely(path: string): string | null {
     closeSync(file);
   }
   throw new UsageError(
-    `${path} controls where tokens are sent, but other users can write it: review it, become its owner and chmod 600`,
+    `${path} controls where tokens are sent, but other users can write it: ` +
+      "review it, become its owner and chmod 600",
   );
 }
 

@@ -16,6 +16,7 @@ import {
   addCheckCommand,
   addCopyEtcdCommand,
   addPeerCertsCommand,
+  addShellCommand,
 } from "./commands/lazy.ts";
 import { addLeaseCommands } from "./commands/lease.ts";
 import { addLockCommands, assertSeparated } from "./commands/lock.ts";
@@ -33,7 +34,6 @@ import {
   COMPLETION_REQUEST,
   printCompletions,
 } from "./shell/completion-command.ts";
-import { addShellCommand } from "./shell/shell.ts";
 import { type CliStreams, write } from "./streams.ts";
 
 const EXAMPLES = `

@@ -97,7 +97,7 @@ export class Session {
     if (!argument.startsWith("@")) return Buffer.from(argument);
     if (argument.startsWith("@@")) return Buffer.from(argument.slice(1));
     return await readFile(argument.slice(1)).catch((cause: unknown) => {
-      const message = `${argument} names a file that can't be read; for this literal text, write @${argument}`;
+      const message = `${argument} isn't a readable file; for this text, write @${argument}`;
       throw new UsageError(message, { cause });
     });
   }

@@ -46,7 +46,7 @@ export function parseBatchLine(line: string, number: number): BatchItem {
   const item = toItem(parseFields(line, number));
   if (item !== null) return item;
   throw new UsageError(
-    `line ${number}: expected type "put" with key and value, or "delete" with key, and nothing else`,
+    `line ${number}: expected type "put" with key and value, or "delete" with key, and no more`,
   );
 }
 

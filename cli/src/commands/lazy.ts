@@ -4,6 +4,7 @@
  */
 import type { Command } from "commander";
 import { actionOf, type Task } from "../session.ts";
+import type { ShellParts } from "../shell/shell.ts";
 import type { CliStreams } from "../streams.ts";
 
 function lazily<Flags>(load: () => Promise<Task<Flags>>): Task<Flags> {
@@ -79,4 +80,20 @@ export function addCopyEtcdCommand(program: Command, streams: CliStreams): void 
     .option("--from-key-file <file>", "its private key, PEM")
     .option("--to-user-file <file>", "NAME:PASSWORD, for an etcd instead of a KVCluster")
     .action(actionOf(streams, copyEtcd));
+}
+
+export function addShellCommand(program: Command, streams: CliStreams, parts: ShellParts): void {
+  const shell: Task<object> = async (session) => {
+    const { runShell } = await import("../shell/shell.ts");
+    await runShell(session, parts);
+  };
+  program
+    .command("shell")
+    .description("run commands at a prompt, or one on each line of standard input")
+    .addHelpText(
+      "after",
+      "\nExamples:\n  kv --context prod shell\n" +
+        "  kv shell < commands.txt       stops at the first error",
+    )
+    .action(actionOf(streams, shell));
 }

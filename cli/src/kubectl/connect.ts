@@ -176,7 +176,7 @@ export async function findAuth(
 const TOKEN_ADVICE =
   "--service-account needs the right to create serviceaccounts/token for this account.";
 const SECRET_ADVICE =
-  "Anyone who can read this Secret is an administrator of the store. Otherwise, --service-account " +
+  "Anyone who can read this Secret administers the store. Without it, --service-account " +
   "NAME uses the rights that spec.auth.policies gives to a service account.";
 
 const TLS_ADVICE = "A store with TLS requires the right to get this ConfigMap.";

@@ -82,7 +82,7 @@ test("kubectl kv says in which Kubernetes it would delete keys or load a store",
     assert.match(err, new RegExp(`every key of the KVCluster shop/store of ${context}\\?`));
   }
   const { err } = await plugin(["bench", "store"], { isTerminal: true, stdin: "n\n" });
-  assert.match(err, /loads the KVCluster shop\/store of staging .* through the API server/);
+  assert.match(err, /on the KVCluster shop\/store of staging .* through the API server/);
 });
 
 test("kubectl kv doesn't take the namespace from the command that it runs", async () => {

@@ -3,7 +3,7 @@ import { constants } from "node:os";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { CommandFailedError, exitCodes, UsageError } from "../exit-codes.ts";
-import { actionOf, Session } from "../session.ts";
+import { Session } from "../session.ts";
 import { clientOptions, currentContext, type GlobalFlags } from "../settings.ts";
 import { type CliStreams, linesOf, type ShellStreams, write } from "../streams.ts";
 import { findCompletions } from "./completion-command.ts";
@@ -176,21 +176,10 @@ async function runLines(session: Session, shell: Shell): Promise<void> {
   }
 }
 
-export function addShellCommand(program: Command, streams: CliStreams, parts: ShellParts): void {
-  program
-    .command("shell")
-    .description("run commands at a prompt, or one on each line of standard input")
-    .addHelpText(
-      "after",
-      "\nExamples:\n  kv --context prod shell\n" +
-        "  kv shell < commands.txt       stops at the first error",
-    )
-    .action(
-      actionOf(streams, async (session) => {
-        if (streams.shell !== undefined) throw new UsageError("this is kv shell already");
-        const shell = new Shell(session, parts);
-        const isPerson = streams.stdin.isTTY === true && session.isTerminal;
-        await (isPerson ? runPrompt(session, shell) : runLines(session, shell));
-      }),
-    );
+export async function runShell(session: Session, parts: ShellParts): Promise<void> {
+  const { shell: outer, stdin } = session.streams;
+  if (outer !== undefined) throw new UsageError("this is kv shell already");
+  const shell = new Shell(session, parts);
+  const isInteractive = stdin.isTTY === true && session.isTerminal;
+  await (isInteractive ? runPrompt(session, shell) : runLines(session, shell));
 }

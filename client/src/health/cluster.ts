@@ -135,7 +135,7 @@ function unreachable(name: string, { operated, spareVoters }: Context): Finding 
       operated === null
         ? "Check that its process is running and can reach the other members. If its volume is " +
           `lost, remove the member: kv members remove ${name}`
-        : "Check why its pod isn't running. If its volume is lost, the operator replaces the member.",
+        : "Check why its pod isn't running. If its volume is lost, the operator replaces it.",
     command: kubectl(operated, `describe pod ${name}`),
     runbook: "KVClusterMemberUnreachable",
   };

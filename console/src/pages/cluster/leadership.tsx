@@ -48,7 +48,8 @@ export function Leadership({ names, histories, tenures, range }: LeadershipProps
                 .filter(({ leader }) => leader === name)
                 .map((tenure) => {
                   const begin = Math.max(tenure.fromMs, fromMs);
-                  const text = `Term ${tenure.term}, ${formatDuration(tenure.toMs - tenure.fromMs)}`;
+                  const length = formatDuration(tenure.toMs - tenure.fromMs);
+                  const text = `Term ${tenure.term}, ${length}`;
                   return (
                     <span
                       key={tenure.term}
