@@ -56,7 +56,7 @@ async function write(api: TestApi, ...revisions: readonly string[]): Promise<voi
 
 test("progress doesn't overtake the events that a slow client hasn't read", async () => {
   await using api = await makeApi();
-  await write(api, "abc", "d");
+  await write(api, "ab", "cd");
   const { stream, sent, control, deliver } = makeStream(api);
   const written = Promise.withResolvers<void>();
   control.written = written.promise;
@@ -64,10 +64,10 @@ test("progress doesn't overtake the events that a slow client hasn't read", asyn
   await until(() => sent.length === 1);
   const progress = stream.requestProgress((revision) => void sent.push(`progress ${revision}`));
   await setImmediate();
-  assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab…"], 2]);
+  assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab"], 2]);
   written.resolve();
   await progress;
-  assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab…", "cd", "progress 2"], 0]);
+  assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab", "cd", "progress 2"], 0]);
   stream.close();
   await delivering;
 });
