@@ -67,7 +67,7 @@ spec:
               type: object
             spec:
               type: object
-              description: "What is wanted. `spec: {}` is a cluster of three nodes."
+              description: "The desired state. `spec: {}` is a cluster of three nodes."
               x-kubernetes-validations:
                 - rule: self.service.type == 'ClusterIP' || self.service.allowPlainHttp || (has(self.tls.mode) &&
                     self.tls.mode != 'Disabled' && !self.tls.acceptPlainHttp)
@@ -215,7 +215,7 @@ spec:
                       maxLength: 253
                     retention:
                       type: object
-                      description: What becomes of data that is no longer served.
+                      description: Retention policy for volume claims.
                       properties:
                         whenDeleted:
                           description: Volume claims, generated Secrets and the CA when the KVCluster is deleted. A KVCluster
@@ -293,7 +293,7 @@ spec:
                   properties:
                     requests:
                       type: object
-                      description: What the scheduler sets aside.
+                      description: Resources that the scheduler reserves.
                       maxProperties: 16
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
@@ -306,7 +306,7 @@ spec:
                           - type: string
                     limits:
                       type: object
-                      description: What the container may use at most.
+                      description: Maximum resources of the container.
                       maxProperties: 16
                       x-kubernetes-validations:
                         - rule: self.all(k, isQuantity(string(self[k])))
@@ -368,7 +368,7 @@ spec:
                         properties:
                           name:
                             type: string
-                            description: Name of the issuer in logs and metrics; unique.
+                            description: Unique name of the issuer, used in logs and metrics.
                             minLength: 1
                             maxLength: 63
                             x-kubernetes-validations:
@@ -420,7 +420,7 @@ spec:
                                   - EdDSA
                               configMapKeyRef:
                                 type: object
-                                description: Where the document is.
+                                description: The ConfigMap key that holds the document.
                                 properties:
                                   name:
                                     type: string
@@ -448,7 +448,7 @@ spec:
                             properties:
                               configMapKeyRef:
                                 type: object
-                                description: Where the document is.
+                                description: The ConfigMap key that holds the document.
                                 properties:
                                   name:
                                     type: string
@@ -491,14 +491,14 @@ spec:
                         - name
                       items:
                         type: object
-                        description: Gives grants to whomever one of its three lists names.
+                        description: Grants permissions to service accounts, namespaces, or tokens by claims.
                         x-kubernetes-validations:
                           - rule: has(self.serviceAccounts) || has(self.namespaces) || has(self.claims)
                             message: "say who is meant: give at least one of serviceAccounts, namespaces and claims"
                         properties:
                           name:
                             type: string
-                            description: Name of the policy in logs; unique.
+                            description: Unique name of the policy, used in logs.
                             minLength: 1
                             maxLength: 63
                             x-kubernetes-validations:
@@ -558,8 +558,8 @@ spec:
                                 maxLength: 512
                               match:
                                 type: object
-                                description: "Claim → accepted values; each claim must have one of its values. A dot reaches into
-                                  objects: `kubernetes.io.namespace`."
+                                description: "Claim → accepted values. Each claim must have one of its values. A dot selects a
+                                  nested claim: `kubernetes.io.namespace`."
                                 minProperties: 1
                                 maxProperties: 16
                                 additionalProperties:
@@ -574,7 +574,7 @@ spec:
                               - match
                           grants:
                             type: array
-                            description: What they may do.
+                            description: The permissions that they get.
                             maxItems: 64
                             minItems: 1
                             x-kubernetes-list-type: atomic
@@ -584,18 +584,18 @@ spec:
                               properties:
                                 prefix:
                                   type: string
-                                  description: "Keys that begin with it; empty: every key."
+                                  description: Key prefix. Empty matches every key.
                                   minLength: 0
                                   maxLength: 4096
                                 verbs:
                                   type: array
                                   description: "`read`: get, list. `write`: put, delete, batch, range delete. `admin`: the cluster,
-                                    whatever the prefix; it includes neither of the others."
+                                    for any prefix; it includes neither of the others."
                                   maxItems: 3
                                   minItems: 1
                                   x-kubernetes-list-type: set
                                   items:
-                                    description: What is allowed.
+                                    description: An allowed operation.
                                     type: string
                                     enum:
                                       - read
@@ -612,31 +612,31 @@ spec:
                             properties:
                               requestsPerSecond:
                                 type: integer
-                                description: Requests a second; as many may come at once.
+                                description: Requests per second. The burst size is the same.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32
                               bytesPerSecond:
                                 type: integer
-                                description: Bytes a second, of request bodies and answers. Watches don't count.
+                                description: Bytes of requests and responses per second, except watches.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32
                               requestsInFlight:
                                 type: integer
-                                description: Requests that have no response yet.
+                                description: Concurrent requests.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32
                               watches:
                                 type: integer
-                                description: Watches that are open.
+                                description: Open watches.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32
                               leases:
                                 type: integer
-                                description: Leases that were created there, one for each write with `ttl`.
+                                description: Leases created through the node. Each write with a `ttl` creates one.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32
@@ -654,19 +654,19 @@ spec:
                         - prefix
                       items:
                         type: object
-                        description: How much may be stored under a prefix, whoever writes it.
+                        description: Storage quota for a prefix, shared by all clients.
                         x-kubernetes-validations:
                           - rule: has(self.keys) || has(self.bytes)
                             message: give at least one of keys and bytes
                         properties:
                           prefix:
                             type: string
-                            description: "Keys that begin with it; empty: every key."
+                            description: Key prefix. Empty matches every key.
                             minLength: 0
                             maxLength: 4096
                           keys:
                             type: integer
-                            description: Keys that may exist.
+                            description: Maximum number of keys.
                             minimum: 0
                             maximum: 9007199254740991
                             format: int64
@@ -700,7 +700,7 @@ spec:
                   properties:
                     secretName:
                       type: string
-                      description: "A Secret of yours with the key ring in its key `key-ring.json`. Left out: the operator
+                      description: "Your Secret with the key ring in its key `key-ring.json`. Left out: the operator
                         generates `NAME-keyring`. Immutable; keys are rotated inside the Secret."
                       minLength: 1
                       maxLength: 253
@@ -711,7 +711,7 @@ spec:
                     keyServiceSocket:
                       type: string
                       description: Unix socket of a Kubernetes KMS v2 plugin, which decrypts the keys of the key ring.
-                        `podTemplate` has to bring it into the pods. A change rolls the pods.
+                        `podTemplate` has to mount it in the pods. A change rolls the pods.
                       minLength: 1
                       maxLength: 100
                       x-kubernetes-validations:
@@ -762,12 +762,12 @@ spec:
                         - Disabled
                     acceptPlainHttp:
                       type: boolean
-                      description: The same port takes plain HTTP, too. For switching a cluster that has clients.
+                      description: Also accept plain HTTP on the same port, while clients migrate to TLS.
                       default: false
                     secretName:
                       type: string
-                      description: "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the
-                        CAs that clients are to trust. Nodes load a new certificate within minutes."
+                      description: "For the mode `Secret`: your Secret with `tls.crt`, `tls.key` and `ca.crt`, the CAs
+                        that clients should trust. Nodes load a new certificate within minutes."
                       minLength: 1
                       maxLength: 253
                       x-kubernetes-validations:
@@ -821,7 +821,7 @@ spec:
                     certificateLifetime:
                       type: string
                       description: "For the modes `Operator` and `CertManager`: certificates are renewed after two thirds
-                        of this time. The operator's CA has 40 times as long."
+                        of this time. The operator's CA is valid 40 times as long."
                       minLength: 1
                       maxLength: 16
                       default: 2160h
@@ -858,8 +858,8 @@ spec:
                         - LoadBalancer
                     allowPlainHttp:
                       type: boolean
-                      description: "Required for the types NodePort and LoadBalancer if nodes take plain HTTP: tokens and
-                        data can be read on their way, unless the load balancer terminates TLS."
+                      description: "Required for the types NodePort and LoadBalancer if nodes accept plain HTTP: tokens
+                        and data can be read in transit, unless the load balancer terminates TLS."
                       default: false
                     annotations:
                       type: object
@@ -950,16 +950,16 @@ spec:
                     labels: {}
                 etcd:
                   type: object
-                  description: Clients of etcd, such as `etcdctl`.
+                  description: The etcd v3 API, for clients such as `etcdctl`.
                   properties:
                     enabled:
                       type: boolean
-                      description: Answer them on port 2379 of the client Service.
+                      description: Serve the etcd API on port 2379 of the client Service.
                       default: false
                     clientCaCerts:
                       type: string
-                      description: CAs of certificates that they can show instead of a token, PEM. To a policy's `claims`,
-                        the issuer is `client-certificate` and `sub` the common name.
+                      description: PEM CAs for client certificates, which can replace a token. In a policy's `claims`, the
+                        issuer is `client-certificate` and `sub` the common name.
                       minLength: 1
                       maxLength: 65536
                       x-kubernetes-validations:
@@ -970,7 +970,7 @@ spec:
                     enabled: false
                 serviceAccount:
                   type: object
-                  description: The ServiceAccount of the nodes' pods. It has no rights in Kubernetes.
+                  description: The ServiceAccount of the nodes' pods. It has no RBAC permissions.
                   properties:
                     annotations:
                       type: object
@@ -993,7 +993,7 @@ spec:
                   properties:
                     serviceMonitor:
                       type: object
-                      description: A ServiceMonitor, once the API server knows that kind.
+                      description: A ServiceMonitor, if its CRD is installed.
                       properties:
                         enabled:
                           type: boolean
@@ -1007,7 +1007,7 @@ spec:
                           default: 30s
                           x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]?[0-9]?[sm]$') && duration(self) <= duration('2m')
-                              message: "must be a number of seconds or minutes such as 30s, at most 2m: the alerts look back over
+                              message: "must be a number of seconds or minutes such as 30s, at most 2m: the alerts use windows of
                                 five minutes"
                         labels:
                           type: object
@@ -1032,7 +1032,7 @@ spec:
                         labels: {}
                     prometheusRule:
                       type: object
-                      description: A PrometheusRule with the alerts, once the API server knows that kind.
+                      description: A PrometheusRule with the alerts, if its CRD is installed.
                       properties:
                         enabled:
                           type: boolean
@@ -1180,7 +1180,7 @@ spec:
                       format: int32
                     replacementsPerDayMax:
                       type: integer
-                      description: Replacements within 24 hours, all members together.
+                      description: Maximum number of replacements in 24 hours.
                       minimum: 1
                       maximum: 100
                       default: 3
@@ -1448,7 +1448,7 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     env:
                       type: array
-                      description: More environment variables of the node's container.
+                      description: Additional environment variables of the node's container.
                       maxItems: 64
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -1471,7 +1471,7 @@ spec:
                           - name
                     volumes:
                       type: array
-                      description: More volumes of the pods, for the node and for containers of yours.
+                      description: Additional volumes, for the node and for your own containers.
                       maxItems: 32
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -1497,7 +1497,7 @@ spec:
                           - name
                     volumeMounts:
                       type: array
-                      description: Where the node's container mounts them.
+                      description: Additional volume mounts of the node's container.
                       maxItems: 32
                       x-kubernetes-list-type: atomic
                       items:
@@ -1536,7 +1536,7 @@ spec:
                           - name
                     containers:
                       type: array
-                      description: Containers beside the node's. The node serves only while all are ready.
+                      description: Sidecar containers. The node serves only while all are ready.
                       maxItems: 16
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
@@ -1565,7 +1565,7 @@ spec:
                   properties:
                     pause:
                       type: boolean
-                      description: Pods keep running as they are; changes that need a restart wait.
+                      description: Pauses rolling updates. Changes that need a restart wait.
                       default: false
                   default:
                     pause: false
@@ -1639,7 +1639,7 @@ spec:
                 paused: false
             status:
               type: object
-              description: What the operator found.
+              description: The observed state, written by the operator.
               default:
                 observedGeneration: -1
               properties:
@@ -1672,7 +1672,7 @@ spec:
                           - Ready
                           - Stalled
                       status:
-                        description: Whether it holds.
+                        description: Status of the condition.
                         type: string
                         enum:
                           - "True"
@@ -1680,7 +1680,7 @@ spec:
                           - Unknown
                       reason:
                         type: string
-                        description: Why, in one word; see the list of conditions.
+                        description: Machine-readable reason. See the list of conditions.
                         maxLength: 1024
                       message:
                         type: string
@@ -1729,7 +1729,7 @@ spec:
                   description: Encryption between clients and nodes.
                   properties:
                     mode:
-                      description: Who issues the certificate that nodes show to clients.
+                      description: Who issues the certificate that nodes present to clients.
                       type: string
                       enum:
                         - Operator
@@ -1758,7 +1758,7 @@ spec:
                       maxLength: 253
                     activeSince:
                       type: string
-                      description: Since when. The next rotation is counted from here.
+                      description: When that key became active. The next rotation is counted from here.
                       format: date-time
                       maxLength: 64
                     olderKeys:
@@ -1777,7 +1777,7 @@ spec:
                             maxLength: 253
                           unneededSince:
                             type: string
-                            description: "Since when no node needs it. Backups may. Left out: values have yet to change."
+                            description: "When nodes stopped needing it. Backups may still need it. Unset: in use."
                             format: date-time
                             maxLength: 64
                         required:
@@ -1792,7 +1792,7 @@ spec:
                   maxLength: 253
                 leader:
                   type: string
-                  description: Member that leads.
+                  description: Name of the leader.
                   maxLength: 253
                 members:
                   type: array
@@ -1806,22 +1806,22 @@ spec:
                     properties:
                       name:
                         type: string
-                        description: Name of the pod, which is the member's.
+                        description: Name of the member and its pod.
                         maxLength: 253
                       nodeId:
                         type: integer
-                        description: Raft's node id; never used again.
+                        description: Raft node ID. IDs are never reused.
                         minimum: 0
                         format: int64
                       role:
-                        description: Its role in Raft.
+                        description: Raft role of the member.
                         type: string
                         enum:
                           - leader
                           - voter
                           - learner
                       health:
-                        description: Its health.
+                        description: Health of the member.
                         type: string
                         enum:
                           - healthy
@@ -1832,7 +1832,7 @@ spec:
                           - unknown
                       version:
                         type: string
-                        description: Version of the program it runs.
+                        description: KVCluster version that it runs.
                         maxLength: 253
                       missing:
                         type: object
@@ -1841,12 +1841,12 @@ spec:
                         properties:
                           seconds:
                             type: integer
-                            description: Seconds for which the operator has seen it, while the store had a quorum.
+                            description: Seconds that the member has been missing while the store had a quorum.
                             minimum: 0
                             format: int64
                           seenAt:
                             type: string
-                            description: When the operator last counted.
+                            description: When `seconds` was last updated.
                             format: date-time
                             maxLength: 64
                         required:
@@ -1864,7 +1864,7 @@ spec:
                   format: int64
                 replicas:
                   type: integer
-                  description: Pods that the StatefulSet is to have.
+                  description: Desired number of pods of the StatefulSet.
                   minimum: 0
                   format: int64
                 readyReplicas:
@@ -1880,7 +1880,7 @@ spec:
                     - Delete
                 ready:
                   type: string
-                  description: "`READY/WANTED`, for people."
+                  description: "`READY/DESIRED` pods, for display."
                   maxLength: 253
                 selector:
                   type: string
@@ -1893,7 +1893,7 @@ spec:
                   x-kubernetes-list-type: atomic
                   items:
                     type: string
-                    description: When.
+                    description: Time of a replacement.
                     format: date-time
                     maxLength: 64
                 replacing:
@@ -1926,7 +1926,7 @@ spec:
                     - remaining
                 blocked:
                   type: array
-                  description: What can't go on until somebody acts or something changes.
+                  description: Operations that are blocked and may need an intervention.
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   items:
@@ -1973,15 +1973,15 @@ spec:
                     properties:
                       action:
                         type: string
-                        description: What the operator tries.
+                        description: The rejected action.
                         maxLength: 253
                       code:
                         type: string
-                        description: Why it is rejected, in one word.
+                        description: Error code of the rejection.
                         maxLength: 253
                       since:
                         type: string
-                        description: When it was rejected first.
+                        description: Time of the first rejection.
                         format: date-time
                         maxLength: 64
                     required:

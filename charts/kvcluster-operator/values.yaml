@@ -2,7 +2,7 @@
 nameOverride: ""
 fullnameOverride: ""
 
-# One leads and works, the other takes over within 15 s.
+# One replica is the leader. Another takes over within 15 s if it fails.
 replicas: 2
 
 image:
@@ -15,7 +15,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# What the nodes of a KVCluster without spec.image run. A cluster keeps the image it was made with:
+# Default image of KVClusters without spec.image. A cluster keeps the image it was created with:
 # an upgrade of the operator restarts no node.
 nodeImage:
   # Must be set, too: `make images` builds localhost/kvcluster/node.
@@ -35,7 +35,7 @@ crds:
 
 rbac:
   create: true
-  # KVClusters in the roles view, edit and admin that Kubernetes brings for people.
+  # Adds KVClusters to the built-in roles view, edit and admin.
   aggregateToUserRoles: true
 
 serviceAccount:
@@ -77,5 +77,5 @@ monitoring:
     labels: {}
 
 networkPolicy:
-  # Lets nothing in but the port of metrics and health.
+  # Allows ingress only to the metrics and health port.
   enabled: false

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart febba7856c1698de2970f35df015c6d3
+# chart 02f3e34e3c5f5430e81460c9213ddef2
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -22,8 +22,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: No operator of KVClusters is at work.
-            description: No process holds the Lease, or none is scraped. Stores go on serving; nothing is repaired, scaled or rolled.
+            summary: No KVCluster operator is running.
+            description: No process holds the Lease, or none is scraped. Stores keep serving, but nothing is repaired, scaled or updated.
             runbook: docs/operations/runbooks/KVClusterOperatorAbsent.md
         - alert: KVClusterOperatorNotReconciling
           expr: time() - max by (cluster_namespace, cluster) (kvcluster_operator_cluster_last_success_timestamp_seconds) > 1800
@@ -31,8 +31,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The operator gets nowhere with {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
-            description: No pass over it has ended without a failure for half an hour or longer.
+            summary: The operator can't reconcile {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
+            description: No reconciliation has succeeded for at least 30 minutes.
             runbook: docs/operations/runbooks/KVClusterOperatorNotReconciling.md
         - alert: KVClusterOperatorWatchStale
           expr: max by (pod, kind) (kvcluster_operator_watch_contact_age_seconds) > 300
@@ -40,8 +40,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The operator does not hear from the API server.
-            description: The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for {{ $value | humanizeDuration }}.
+            summary: The operator receives no updates from the API server.
+            description: The watch of {{ $labels.kind }} in {{ $labels.pod }} has been silent for {{ $value | humanizeDuration }}.
             runbook: docs/operations/runbooks/KVClusterOperatorWatchStale.md
         - alert: KVClusterUnavailable
           expr: (max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Available"}) == 0) and (max by (cluster_namespace, cluster) (kvcluster_operator_cluster_condition{condition="Degraded"}) == 1)
@@ -68,7 +68,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.cluster_namespace }}/{{ $labels.cluster }} is degraded."
-            description: The condition Degraded of the KVCluster is True; its message says why.
+            description: The condition Degraded of the KVCluster is True. Its message has the cause.
             runbook: docs/operations/runbooks/KVClusterDegraded.md
 ---
 apiVersion: monitoring.coreos.com/v1

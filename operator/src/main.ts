@@ -7,10 +7,10 @@ import { type OperatorSettings, readSettings, SettingsError } from "./controller
 import { isKubeError, KubeConnection, loadKubeConfig, systemClock } from "./kube/index.ts";
 import { createMetrics, type OperatorEnd, OperatorView, runOperator } from "./operator.ts";
 
-/** Exit codes, as docs/reference/operator.md tells them. */
+/** Exit codes, as documented in docs/reference/operator.md. */
 const exitCodes = {
   stopped: 0,
-  /** A defect, or an API server that rejects what the operator needs: look at the log. */
+  /** A bug, or the API server rejects a request that the operator needs. See the log. */
   crashed: 1,
   /** Settings, kubeconfig or CRD are rejected: a restart will not help. */
   configuration: 2,
@@ -39,13 +39,13 @@ const SAME_SIGNAL_MS = 1_000;
 /** The first signal stops in order, the second at once. */
 function stopAtSignal(log: Logger): AbortSignal {
   const stop = new AbortController();
-  let toldAtMs = 0;
+  let signaledAtMs = 0;
   const onSignal = (signal: string): void => {
     if (stop.signal.aborted) {
-      if (performance.now() - toldAtMs > SAME_SIGNAL_MS) process.exit(exitCodes.crashed);
+      if (performance.now() - signaledAtMs > SAME_SIGNAL_MS) process.exit(exitCodes.crashed);
       return;
     }
-    toldAtMs = performance.now();
+    signaledAtMs = performance.now();
     log.info({ signal }, "stopping");
     stop.abort();
   };
@@ -59,10 +59,10 @@ function exitCodeOf(end: OperatorEnd, log: Logger): number {
       log.info({}, "stopped");
       return exitCodes.stopped;
     case "leaseLost":
-      log.error({}, "the Lease was lost: another process may act now, so this one ends");
+      log.error({}, "lost the Lease; exiting");
       return exitCodes.leaseLost;
     case "crdRejected":
-      log.fatal({ code: end.fault.code }, end.fault.message);
+      log.fatal({ code: end.error.code }, end.error.message);
       return exitCodes.configuration;
   }
 }
@@ -71,7 +71,7 @@ async function main(): Promise<number> {
   const settings = readOwnSettings();
   const log = createLog(settings);
   const die = (error: unknown): never => {
-    log.fatal({ err: error }, "the operator ends");
+    log.fatal({ err: error }, "the operator failed");
     process.exit(exitCodes.crashed);
   };
   process.on("uncaughtException", die);
@@ -89,7 +89,7 @@ async function main(): Promise<number> {
     return exitCodeOf(await runOperator(parts, stopAtSignal(log)), log);
   } catch (error) {
     if (!isKubeError(error, "invalid")) return die(error);
-    log.fatal({ err: error }, "the operator cannot speak to Kubernetes");
+    log.fatal({ err: error }, "couldn't connect to Kubernetes");
     return exitCodes.configuration;
   }
 }

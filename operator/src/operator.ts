@@ -1,6 +1,6 @@
 /**
- * Puts the operator together and runs it: watches for everybody, work for the holder of the Lease.
- * Owns the order of starting and stopping.
+ * Assembles and runs the operator. Every process watches, and only the holder of the Lease
+ * reconciles. This file owns the order of startup and shutdown.
  */
 import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
@@ -40,7 +40,7 @@ export interface OperatorParts {
   readonly view: OperatorView;
 }
 
-/** What metrics and probes look at; filled as the parts come into being. */
+/** What metrics and probes read. Filled in as the parts are created. */
 export class OperatorView {
   caches: Caches | null = null;
   /** While this process leads. */
@@ -52,7 +52,7 @@ export type OperatorEnd =
   | { readonly type: "stopped" }
   /** Another process may act now. */
   | { readonly type: "leaseLost" }
-  | { readonly type: "crdRejected"; readonly fault: CrdError };
+  | { readonly type: "crdRejected"; readonly error: CrdError };
 
 const CRD_RETRY_MS = 2_000;
 /** A pass takes seconds; one that takes this long hangs, and only a restart heals it. */
@@ -70,12 +70,12 @@ export async function runOperator(parts: OperatorParts, signal: AbortSignal): Pr
   const { settings, log, metrics, view } = parts;
   const health = createHealth(parts);
   const port = await health.listen(settings.httpPort);
-  log.info({ port, version, watchNamespaces: settings.watchNamespaces }, "the operator starts");
+  log.info({ port, version, watchNamespaces: settings.watchNamespaces }, "starting the operator");
   const life = new AbortController();
   const all = AbortSignal.any([signal, life.signal]);
   try {
-    const fault = await untilCrdIsKnown(parts, signal);
-    if (fault !== null) return { type: "crdRejected", fault };
+    const error = await untilCrdIsKnown(parts, signal);
+    if (error !== null) return { type: "crdRejected", error };
     const work = new Work(parts);
     view.caches = work.caches;
     const watched = Promise.all([work.caches.run(all), work.issuer.run(all)]);
@@ -99,7 +99,7 @@ async function untilCrdIsKnown(
       return await checkCrd(connection);
     } catch (error) {
       if (!isKubeError(error, "unavailable", "timeout", "tooManyRequests")) throw error;
-      log.warn({ err: error }, "the API server does not respond yet");
+      log.warn({ err: error }, "waiting for the API server");
       await pause(CRD_RETRY_MS, signal);
     }
   }
@@ -108,7 +108,7 @@ async function untilCrdIsKnown(
 
 /** The time for which this process may act. */
 interface Term {
-  /** Aborts when the Lease is lost or the process is told to stop. */
+  /** Aborts when the Lease is lost or the process shuts down. */
   readonly leading: AbortSignal;
   /** Aborts only in the latter case: then passes under way may end in order. */
   readonly reported: AbortSignal;
@@ -135,13 +135,13 @@ class Work {
       watchNamespaces: settings.watchNamespaces,
       onChange: (key) => this.#controller?.add(key),
       hooks: watchHooks(parts),
-      onDiscoveryFailure: (error) => warn(log, error, "cannot see which APIs there are"),
+      onDiscoveryFailure: (error) => warn(log, error, "API discovery failed"),
     });
     this.issuer = new TokenIssuer({
       connection,
       clock: systemClock,
       onChange: () => this.caches.enqueueAll(),
-      onFailure: (error) => warn(log, error, "cannot read the API server's token keys"),
+      onFailure: (error) => warn(log, error, "couldn't read the API server's token keys"),
     });
   }
 
@@ -150,7 +150,7 @@ class Work {
     const { connection, settings, log } = this.#parts;
     await this.caches.waitForSync(signal);
     if (signal.aborted) return { type: "stopped" };
-    log.info({}, "everything is known");
+    log.info({}, "caches are synced");
     if (!settings.leaderElection) {
       const held = new AbortController().signal;
       await this.#work({ leading: signal, reported: signal, held, isLeader: () => true });
@@ -162,7 +162,7 @@ class Work {
       random: Math.random,
       lease: { namespace: settings.podNamespace, name: settings.leaseName },
       identity: this.#identity,
-      onFailure: (error) => warn(log, error, "cannot take or renew the Lease"),
+      onFailure: (error) => warn(log, error, "couldn't acquire or renew the Lease"),
     });
     const isLeader = (): boolean => elector.isLeader;
     const end = await elector.run(signal, (leading, held) =>
@@ -189,7 +189,7 @@ class Work {
     view.queue = queue;
     this.#controller = controller;
     metrics.setLeader(true);
-    log.info({ identity: this.#identity }, "this process leads");
+    log.info({ identity: this.#identity }, "acquired the Lease");
     const ended = controller.run(leading);
     this.caches.enqueueAll();
     await Promise.race([ended, this.#overdue(leading, reported)]);
@@ -209,7 +209,7 @@ class Work {
       ...{ connection, instance },
       clock: systemClock,
       onDropped: ({ metadata: { namespace, name } }, { reason, note }) => {
-        log.info({ namespace, name, reason, note }, "too many Events: this one is told here only");
+        log.info({ namespace, name, reason, note }, "Event dropped by the rate limit");
       },
     });
     return {
@@ -235,22 +235,22 @@ class Work {
     const { settings, log } = this.#parts;
     if (!reported.aborted) return;
     await pause(settings.stopSeconds * 1_000, null);
-    log.warn({ seconds: settings.stopSeconds }, "passes under way are left unfinished");
+    log.warn({ seconds: settings.stopSeconds }, "abandoning running reconciliations");
   }
 }
 
 function createHealth({ view, metrics }: OperatorParts): HealthServer {
   const synced = () => ({
     name: "synced",
-    error: view.caches?.hasSynced === true ? null : "not everything has been listed yet",
+    error: view.caches?.hasSynced === true ? null : "the caches haven't synced yet",
   });
   const contact = () => ({
     name: "contact",
-    error: view.caches?.isFresh === true ? null : "a watch has heard nothing for five minutes",
+    error: view.caches?.isFresh === true ? null : "a watch has been silent for five minutes",
   });
   const workers = () => {
     const isStuck = (view.queue?.longestMs ?? 0) > STUCK_AFTER_MS;
-    return { name: "workers", error: isStuck ? "a pass does not end" : null };
+    return { name: "workers", error: isStuck ? "a reconciliation is stuck" : null };
   };
   return new HealthServer({
     live: () => [workers()],
@@ -270,7 +270,7 @@ function watchHooks({ metrics, log }: OperatorParts): ReflectorHooks {
     onWatch: (kind, isOpen) => metrics.noteWatch(kind, isOpen),
     onFailure: (kind, error, retryMs) => {
       metrics.noteWatchFailure(kind);
-      if (retryMs > 0) warn(log, error, `the watch of ${kind} begins again in ${retryMs} ms`);
+      if (retryMs > 0) warn(log, error, `restarting the watch of ${kind} in ${retryMs} ms`);
     },
   };
 }

@@ -1,4 +1,4 @@
-/** The version of KVCluster, which stands once: in the package. */
+/** The version of KVCluster, from package.json. */
 import { readFileSync } from "node:fs";
 
 const manifest: unknown = JSON.parse(

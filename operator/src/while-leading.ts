@@ -1,7 +1,7 @@
 /** Ports that reject every write once the Lease is lost: another process may act then. */
 import type { KubePort, MembersPort, ReconcileParts } from "./reconcile/index.ts";
 
-export class LeaseLostError extends Error {
+class LeaseLostError extends Error {
   override readonly name = "LeaseLostError";
   readonly code = "aborted";
 }
@@ -13,7 +13,7 @@ export function whileLeading(
 ): { readonly kube: KubePort; readonly members: MembersPort } {
   const guarded = async <T>(write: () => Promise<T>): Promise<T> => {
     if (mayWrite()) return await write();
-    throw new LeaseLostError("the Lease is lost: nothing more is written");
+    throw new LeaseLostError("the Lease was lost: write rejected");
   };
   return {
     kube: {

@@ -8,9 +8,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: No operator of KVClusters is at work.
-          description: No process holds the Lease, or none is scraped. Stores go on serving; nothing is
-            repaired, scaled or rolled.
+          summary: No KVCluster operator is running.
+          description: No process holds the Lease, or none is scraped. Stores keep serving, but nothing is
+            repaired, scaled or updated.
           runbook: docs/operations/runbooks/KVClusterOperatorAbsent.md
       - alert: KVClusterOperatorNotReconciling
         expr: time() - max by (cluster_namespace, cluster)
@@ -19,8 +19,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The operator gets nowhere with {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
-          description: No pass over it has ended without a failure for half an hour or longer.
+          summary: The operator can't reconcile {{ $labels.cluster_namespace }}/{{ $labels.cluster }}.
+          description: No reconciliation has succeeded for at least 30 minutes.
           runbook: docs/operations/runbooks/KVClusterOperatorNotReconciling.md
       - alert: KVClusterOperatorWatchStale
         expr: max by (pod, kind) (kvcluster_operator_watch_contact_age_seconds) > 300
@@ -28,8 +28,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The operator does not hear from the API server.
-          description: The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for {{ $value |
+          summary: The operator receives no updates from the API server.
+          description: The watch of {{ $labels.kind }} in {{ $labels.pod }} has been silent for {{ $value |
             humanizeDuration }}.
           runbook: docs/operations/runbooks/KVClusterOperatorWatchStale.md
       - alert: KVClusterUnavailable
@@ -62,5 +62,5 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster_namespace }}/{{ $labels.cluster }} is degraded."
-          description: The condition Degraded of the KVCluster is True; its message says why.
+          description: The condition Degraded of the KVCluster is True. Its message has the cause.
           runbook: docs/operations/runbooks/KVClusterDegraded.md

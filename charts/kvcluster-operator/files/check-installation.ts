@@ -65,7 +65,7 @@ async function passes(check: Check): Promise<boolean> {
       return true;
     }
     if (attempt === attemptsMax) {
-      console.error(`✖ ${check.what}: GET ${check.url} answered ${problem}`);
+      console.error(`✖ ${check.what}: GET ${check.url} returned ${problem}`);
       return false;
     }
     await setTimeout(PAUSE_MS);

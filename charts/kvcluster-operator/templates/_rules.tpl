@@ -70,7 +70,7 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [cert-manager.io]
   resources: [certificates]
   verbs: [list, create, patch]
-# Patched: the count of what is told again. Listed: only they explain why a pod was rejected.
+# Patched: the count of a repeated Event. Listed: only they explain why a pod was rejected.
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [list, create, patch]

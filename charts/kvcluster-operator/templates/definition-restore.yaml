@@ -123,13 +123,13 @@ spec:
                     type: object
                     properties:
                       type:
-                        description: "Ready: the store serves again. Stalled: it failed, or somebody has to act."
+                        description: "Ready: the store serves again. Stalled: it failed or needs an intervention."
                         type: string
                         enum:
                           - Ready
                           - Stalled
                       status:
-                        description: Whether it holds.
+                        description: Status of the condition.
                         type: string
                         enum:
                           - "True"
@@ -137,7 +137,7 @@ spec:
                           - Unknown
                       reason:
                         type: string
-                        description: Why, in one word; see the list of conditions.
+                        description: Machine-readable reason. See the list of conditions.
                         maxLength: 1024
                       message:
                         type: string

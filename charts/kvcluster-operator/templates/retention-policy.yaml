@@ -18,7 +18,7 @@ spec:
         resources: [kvclusters]
         operations: [DELETE]
   matchConditions:
-    # With their namespace the claims go, whoever owns them.
+    # Deleting a namespace deletes its claims, regardless of their owner.
     - name: namespace-stays
       expression: request.userInfo.username != "system:serviceaccount:kube-system:namespace-controller"
   validations:

@@ -1,5 +1,6 @@
 /** The clock of this directory. It is injected, so that tests control time. */
 
+/** Wall-clock time, monotonic time and timers, all in ms. */
 export interface KubeClock {
   /** ms since the epoch; may jump. For what people and the API server read. */
   readonly now: () => number;
@@ -18,7 +19,7 @@ export const systemClock: KubeClock = {
   },
 };
 
-/** Resolves after so many ms, or at once when `signal` aborts: look at the signal afterwards. */
+/** Resolves after so many ms, or at once when `signal` aborts: check the signal afterwards. */
 export function pause(clock: KubeClock, ms: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return Promise.resolve();
   return new Promise((resolve) => {

@@ -1,6 +1,6 @@
 /**
- * Carries out what a plan asks of the API server for one KVCluster. Each action may be repeated:
- * what is there or gone already is success.
+ * Executes a plan's Kubernetes actions. Each is idempotent: an object that already exists, or is
+ * already gone, counts as success.
  */
 import {
   type ApplyAction,
@@ -167,7 +167,7 @@ async function releaseClaim(
  * An apply takes over whatever has the name, and with our owner reference it would go when the
  * KVCluster goes: somebody's Service or ServiceAccount of the same name must not. What lost our
  * labels is still owned by us; what was orphaned still has them.
- * @throws KubeError invalid: a stranger has the name
+ * @throws KubeError invalid: an unrelated object has the name
  */
 async function rejectUnmanaged(
   connection: KubeConnection,
@@ -182,11 +182,11 @@ async function rejectUnmanaged(
       !isOwnedBy(live.metadata, metadata.uid) && labelOf(live, CLUSTER_LABEL) !== metadata.name,
   );
   if (!isUnmanaged) return;
-  const what = `${object.kind} ${namespace}/${name} exists and is not this KVCluster's`;
+  const what = `${object.kind} ${namespace}/${name} exists and doesn't belong to this KVCluster`;
   throw new KubeError("invalid", `${what}: rename or delete one of the two`);
 }
 
-/** Created once; what is there, whoever made it, is never overwritten. */
+/** Created once; an existing Secret is never overwritten. */
 async function createSecret(
   connection: KubeConnection,
   cluster: KVCluster,

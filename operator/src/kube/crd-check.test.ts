@@ -39,7 +39,7 @@ test("the CRD of KVRestore is required, too", async (t) => {
   assert.match(problem?.message ?? "", /apply crds\/kvrestores\.kvcluster\.io\.yaml/);
 });
 
-test("an invalid, a foreign or an absent CRD is told apart, with what to do", async (t) => {
+test("an invalid, a foreign or an absent CRD is distinguished, with what to do", async (t) => {
   const invalid = await check(t, withVersion("0"));
   const foreign = await check(t, (request) => request.reply(200, { metadata: {} }));
   const absent = await check(t, (request) => request.reject(404, "NotFound"));
@@ -49,7 +49,7 @@ test("an invalid, a foreign or an absent CRD is told apart, with what to do", as
   for (const error of [invalid, foreign, absent]) assert.match(error.message, /crds\.create=true/);
 });
 
-test("an API server that does not tell is no absent CRD", async (t) => {
+test("an API server that does not report is no absent CRD", async (t) => {
   const reject = (request: Exchange): void => request.reject(403, "Forbidden");
   await assert.rejects(check(t, reject), { code: "forbidden" });
 });

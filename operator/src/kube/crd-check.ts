@@ -13,7 +13,7 @@ export interface CrdError {
 
 const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/** Null when all is well. @throws KubeError when the API server does not tell */
+/** Null when all is well. @throws KubeError if the CRD can't be read */
 export async function checkCrd(connection: KubeConnection): Promise<CrdError | null> {
   for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
     const problem = await checkOne(connection, `${plural}.${API_GROUP}`);

@@ -93,7 +93,7 @@ test("after an hour, when the API server forgets it, the same is news", async (t
   await created(bench, "a");
 });
 
-test("what an earlier process told is counted, not told again", async (t) => {
+test("what an earlier process recorded is counted, not reported again", async (t) => {
   const bench = await start(t);
   const done = bench.record("a");
   (await bench.server.next()).reject(409, "AlreadyExists");

@@ -24,7 +24,7 @@ export interface EventRecorderOptions {
 /** Limits of the API (events.k8s.io/v1): note 1024 bytes, instance 128. */
 const NOTE_BYTES_MAX = 1024;
 const INSTANCE_CHARACTERS_MAX = 128;
-/** The API server keeps Events for an hour; then the same is news again. */
+/** The API server keeps Events for an hour; after that, a repeat is a new Event. */
 const REPEAT_AFTER_MS = 3_600_000;
 const SERIES_WRITE_MS = 300_000;
 const REMEMBERED_MAX = 2000;
@@ -42,9 +42,10 @@ interface Recorded {
   writtenAt: number;
 }
 
+/** Writes Events, merges repeats into a series, and limits the rate for each object. */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
-  /** By event name, the one told longest ago first. */
+  /** By event name, least recently recorded first. */
   readonly #reported = new Map<string, Recorded>();
   /** By uid of the object and type: when its allowance is whole again, on the monotonic clock. */
   readonly #wholeAt = new Map<string, number>();
@@ -99,7 +100,7 @@ export class EventRecorder {
       });
     } catch (error) {
       if (!isKubeError(error, "alreadyExists")) throw error;
-      // An earlier process told it.
+      // An earlier process recorded it.
       await this.#count(cluster, name, 2);
     }
   }
@@ -111,7 +112,7 @@ export class EventRecorder {
     try {
       await patchObject(connection, { resource: resources.event, key }, { series });
     } catch (error) {
-      // The API server has let it go: the next time it is news.
+      // The Event has expired, so the next one is created.
       if (!isKubeError(error, "notFound")) throw error;
       this.#reported.delete(name);
     }

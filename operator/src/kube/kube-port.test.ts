@@ -127,7 +127,7 @@ test("what is gone already was deleted, what has another uid was not", async (t)
   await rejected;
 });
 
-test("an eviction names the uid that was seen; a budget that rejects is told once", async (t) => {
+test("an eviction names the uid that was seen; a rejection is reported once", async (t) => {
   const bench = await start(t);
   const action = { type: "evictPod", pod: "store-1", uid: "u1", why: "" } as const;
   const request = await requestOf(bench, action, {});
@@ -195,7 +195,7 @@ test("a Secret that is rejected does not show up in the error", async (t) => {
   );
   const create = await bench.server.next();
   create.reply(422, { kind: "Status", reason: "Invalid", message: `cannot take ${create.body}` });
-  assert.equal(await failed, `POST /api/v1/${SHOP}/secrets answered 422 Invalid`);
+  assert.equal(await failed, `POST /api/v1/${SHOP}/secrets returned 422 Invalid`);
 });
 
 test("a claim grows by a merge patch of its request", async (t) => {
@@ -298,7 +298,7 @@ test("the write to a cluster that has been deleted is forgotten with it", async 
   );
 });
 
-test("a fresh read asks the API server now, and tells when the cluster is gone", async (t) => {
+test("a fresh read asks the API server now, and reports when the cluster is gone", async (t) => {
   const bench = await start(t);
   const there = bench.port.cluster(KEY, "fresh");
   const request = await bench.server.next();
@@ -310,7 +310,7 @@ test("a fresh read asks the API server now, and tells when the cluster is gone",
   assert.equal(await gone, null);
 });
 
-test("a resource that breaks the schema is told with the field, not reconciled", async (t) => {
+test("a resource that breaks the schema is reported with the field, not reconciled", async (t) => {
   const bench = await start(t);
   const read = bench.port.cluster(KEY, "fresh");
   const failed = assert.rejects(read, { code: "malformed", message: /shop\/store: .*replicas/ });
@@ -323,7 +323,7 @@ function restore(name: string, clusterName: string): object {
   return { metadata, spec: { cluster: clusterName, salvage: { clusterId: "c", skipMembers: [] } } };
 }
 
-test("a fresh look reads StatefulSet, pods and claims again, and lists no Secret", async (t) => {
+test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret", async (t) => {
   const bench = await start(t);
   const looking = bench.port.observe(cluster, "fresh");
   const paths: string[] = [];

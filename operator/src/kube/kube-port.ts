@@ -40,6 +40,7 @@ export interface KubePortOptions {
   readonly clock: KubeClock;
 }
 
+/** Implements `KubePort` on the caches and the connection. */
 export function createKubePort(options: KubePortOptions): KubePort {
   return new ApiServerPort(options);
 }

@@ -60,7 +60,7 @@ function leaseOf(holder: string, version: string, more: object = {}): object {
   };
 }
 
-/** Answers a look and the write that follows; the write is returned. */
+/** Responds to a read and the write that follows; the write is returned. */
 async function exchange(
   server: ScriptedApiServer,
   live: object,
@@ -189,7 +189,7 @@ test("renewals may fail for 10 s, then the work is aborted and the Lease lost", 
   assert.equal(failures.length, 4);
 });
 
-test("a renewal counts from when it was sent, not from when it was answered", async (t) => {
+test("a renewal counts from when it was sent, not from when the response arrived", async (t) => {
   const { server, clock, work, end, finish } = await startLeading(t);
   clock.advance(2000);
   (await server.next()).reply(200, leaseOf("me", "2"));
@@ -252,7 +252,7 @@ test("when stopped it renews until the work has ended, then gives the Lease back
   assert.deepEqual(clock.waiting, []);
 });
 
-test("a Lease that is lost while the work comes to its end is told", async (t) => {
+test("a Lease that is lost while the work comes to its end is reported", async (t) => {
   const { server, clock, elector, stop, end, finish, holding } = await startLeading(t);
   const held = await holding;
   stop.abort();

@@ -29,7 +29,7 @@ export interface LeaseElectorOptions {
   readonly onFailure?: (error: KubeError) => void;
 }
 
-/** `lost`: somebody else may act now, so this process must end. `stopped`: as it was told. */
+/** `lost`: another process may act now, so this one must exit. `stopped`: a normal shutdown. */
 export type ElectionEnd = "lost" | "stopped";
 
 const LEASE_SECONDS = 15;
@@ -44,6 +44,7 @@ interface LeaseSpec {
   readonly transitions: number;
 }
 
+/** Leader election on a coordination.k8s.io Lease, like client-go's `leaderelection`. */
 export class LeaseElector {
   readonly #options: LeaseElectorOptions;
   /** While it leads; its time is up when the Lease must be taken for lost. */
@@ -81,7 +82,7 @@ export class LeaseElector {
     this.#work = work;
     const leading = AbortSignal.any([signal, work.signal]);
     const led = lead(leading, work.signal).finally(() => done.abort());
-    // It is awaited below; until then its failure must not count as nobody's.
+    // It is awaited below; until then its rejection must not count as unhandled.
     led.catch(() => undefined);
     try {
       while (!done.signal.aborted && !work.isExpired) {
@@ -125,7 +126,7 @@ export class LeaseElector {
       return (await this.#takeOrRenew(deadline.signal)) ? startedAt : "taken";
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      // Somebody was quicker; the next look tells who.
+      // Another process was faster. The next read shows which.
       const isRace = isKubeError(error, "conflict", "alreadyExists");
       if (!isRace && !signal.aborted) onFailure?.(error);
       return "failed";

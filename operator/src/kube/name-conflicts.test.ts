@@ -24,7 +24,8 @@ test("an object of a stranger that has a child's name is not taken over", async 
   ]) {
     const server = await ScriptedApiServer.start(t);
     const done = execute(server.connect(new ManualClock()), clusterWith(), action);
-    const message = "Service shop/store exists and is not this KVCluster's: rename or delete one";
+    const message =
+      "Service shop/store exists and doesn't belong to this KVCluster: rename or delete one";
     const rejected = assert.rejects(done, { code: "invalid", message: new RegExp(message) });
     const list = await server.next();
     assert.deepEqual([list.method, list.path], ["GET", PATH], "with the right to list alone");

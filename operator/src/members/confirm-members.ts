@@ -1,14 +1,11 @@
 /**
- * Who the members of a store certainly are. A claim is deleted on this response, so it has to hold
- * against a leader that was deposed and against a change that is appended and may roll back.
+ * Confirms the member list before a claim is deleted. The result has to hold against a deposed
+ * leader, and against a configuration change that is appended but may roll back.
  *
- * 1. All nodes are asked now; the leader is the one that says so in the highest term.
- * 2. A majority of the voters that it lists must list the very same members: what a majority has in
- *    its log under that leader is committed (Raft §5.4) and cannot roll back.
- * 3. A linearizable read through that leader, begun after its response, proves that it led still
- *    when it gave it: no later leader can have changed the members. A node that was deposed passes
- *    such a read on to its successor, so that afterwards it has to say the same once more, and in
- *    the same term.
+ * 1. Query all nodes. The leader is the one that claims to be in the highest term.
+ * 2. A majority of its voters must list the same members, so the list is committed (Raft §5.4).
+ * 3. A linearizable read through the leader proves that it still led when it responded.
+ * 4. A deposed leader forwards that read, so it must report the same term and members again.
  */
 import type { KVStoreClient } from "@kvcluster/client";
 import type { ClusterStatus } from "@kvcluster/protocol";
@@ -36,7 +33,7 @@ export async function confirmMembers(
     .filter(({ status }) => status.node.role === "leader")
     .toSorted((a, b) => b.status.node.term - a.status.node.term)[0];
   if (leader === undefined) {
-    throw new MembersError("NO_LEADER", "no node of the store says that it leads");
+    throw new MembersError("NO_LEADER", "no node reports being the leader");
   }
   assertSameCluster(cluster, leader.status.clusterId);
   assertMajority(
@@ -76,7 +73,7 @@ function assertStillLeads(before: ClusterStatus, after: ClusterStatus): void {
   const { role, term } = after.node;
   const isSame = role === "leader" && term === before.node.term && after.node.id === before.node.id;
   if (isSame && listed(after.members) === listed(before.members)) return;
-  throw new MembersError("UNPROVEN", "leader or members have changed while they were asked");
+  throw new MembersError("UNPROVEN", "the leader or the members changed during the check");
 }
 
 function listed(members: ClusterStatus["members"]): string {

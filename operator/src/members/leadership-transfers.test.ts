@@ -56,7 +56,7 @@ test("a leader that was asked to hand over and still leads is asked ever less of
   }
   assert.deepEqual(askedAt, [5, 15, 35, 75, 135, 195, 255]);
   const [words = "", ...others] = reported;
-  assert.match(words, /^LEADER_UNCHANGED demo-0 was asked to hand over to demo-1 and still leads/);
+  assert.match(words, /^LEADER_UNCHANGED demo-0 still leads after a .* transfer to demo-1/);
   assert.deepEqual(others, [], "always the same words, or each would be a write of the status");
 });
 

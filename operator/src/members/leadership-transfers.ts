@@ -1,13 +1,13 @@
 /**
- * Which leaders were asked to hand over and lead all the same. A transfer that the leader agrees to
- * may come to nothing: the target does not win. Asked again each second, the leader would hold its
- * writes back each time. Lost with the process, which costs one request.
+ * Backoff for leadership transfers. A transfer that the leader accepts can still fail if the target
+ * doesn't win, and each attempt pauses writes. The state is in memory only: a restart costs one
+ * extra attempt.
  */
 import type { ClusterKey } from "../reconcile/index.ts";
 
 const BACKOFF_BASE_MS = 5_000;
 const BACKOFF_MAX_MS = 60_000;
-/** After so long without a request it is another matter. */
+/** The backoff resets after this time without an attempt. */
 const FORGOTTEN_AFTER_MS = 300_000;
 
 interface Asked {
@@ -17,7 +17,7 @@ interface Asked {
   readonly at: number;
 }
 
-/** `first`: ask; `again`: ask, though it was in vain before; `wait`: it was asked a moment ago. */
+/** `first`: request it. `again`: retry after a failed transfer. `wait`: still in backoff. */
 export type TransferDecision = "first" | "again" | "wait";
 
 export class LeadershipTransfers {

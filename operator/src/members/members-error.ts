@@ -1,17 +1,18 @@
-/** The one error of this directory: what was asked of which node, and a stable code. */
+/** The error of a request to a node: what was attempted, and a stable code. */
 import { KVClientError } from "@kvcluster/client";
 
 /** Codes that no node and no client gives. */
 export type MembersErrorCode =
   /** The pod that an action names has no address. */
   | "NO_ADDRESS"
-  /** Nodes do not agree who the members are, or too few of them answer. */
+  /** Nodes do not agree who the members are, or too few of them respond. */
   | "UNPROVEN"
-  /** A leader was asked to hand over before, and leads all the same. */
+  /** A leader still leads after a leadership transfer. */
   | "LEADER_UNCHANGED"
   /** The nodes belong to another cluster than the resource says. */
   | "FOREIGN_CLUSTER";
 
+/** A failed request to the nodes of a store. Callers act on `code`. */
 export class MembersError extends Error {
   override readonly name: string = "MembersError";
   /** A code of the nodes' error table, of the client, or of this directory. */
@@ -23,7 +24,7 @@ export class MembersError extends Error {
   }
 }
 
-/** What the client threw, with the leader's reason, and without stats that change each time. */
+/** What the client threw, with the leader's reason, and without numbers that change each time. */
 export function toMembersError(attempted: string, error: unknown): MembersError {
   if (error instanceof MembersError) return error;
   if (!(error instanceof KVClientError)) {

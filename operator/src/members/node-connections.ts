@@ -1,7 +1,7 @@
 /**
  * One client for each pod that was asked, kept while the pod has its address and closed when it
  * goes. Holds the clusters' admin secrets in memory, as long as there are connections, and mints
- * short-lived tokens from them; neither is ever told.
+ * short-lived tokens from them; neither is ever logged.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";

@@ -1,4 +1,4 @@
-/** What one node says of itself, within a time limit. Never throws: a silent node is a response. */
+/** Queries one node's state within a time limit. A node that doesn't respond is `unreachable`. */
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type { ClusterStatus, NodeStatus, Readiness } from "@kvcluster/protocol";
 import type { NodeView } from "../model/index.ts";
@@ -14,8 +14,8 @@ export async function queryNode(pod: string, client: KVStoreClient): Promise<Nod
     return { pod, type: "unreachable", why: describe(error) };
   }
   if (readiness.node !== pod) {
-    // Addresses are given out again: what another pod answers says nothing of this one.
-    return { pod, type: "unreachable", why: `node "${readiness.node}" answers at its address` };
+    // IP addresses are reused, so another pod may respond.
+    return { pod, type: "unreachable", why: `node "${readiness.node}" responds at its address` };
   }
   const [status, own] = await Promise.all([askStatus(readiness, client), askOwnStatus(client)]);
   const reasons = typeof status === "string" ? [...readiness.reasons, status] : readiness.reasons;

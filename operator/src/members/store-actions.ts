@@ -1,4 +1,4 @@
-/** Carries out what the planner asks of the store. Each may be repeated after a crash. */
+/** Executes the planner's requests to the store. Each can be repeated after a crash. */
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type {
   KVCluster,
@@ -99,8 +99,8 @@ async function transferLeadership(store: Store, to: string | null): Promise<Stor
     throw error;
   }
   if (decision === "first") return { type: "done" };
-  const what = `${knows} was asked to hand over to ${to ?? "the best voter"} and still leads`;
-  throw new MembersError("LEADER_UNCHANGED", `${what}; it is asked again, at most once a minute`);
+  const what = `${knows} still leads after a leadership transfer to ${to ?? "the best voter"}`;
+  throw new MembersError("LEADER_UNCHANGED", `${what}; retrying at most once a minute`);
 }
 
 function leaderOf(store: Store): KVStoreClient {

@@ -22,6 +22,7 @@ export interface StoreMembersOptions {
   readonly addressesOf?: AddressesOf;
 }
 
+/** Implements `MembersPort`, and keeps one client for each pod. */
 export class StoreMembers implements MembersPort, AsyncDisposable {
   readonly #connections: NodeConnections;
   readonly #addressesOf: AddressesOf;

@@ -12,7 +12,7 @@ export const CLUSTER_LABEL = "kvcluster.io/cluster";
 export const SERVICE_LABEL = "kvcluster.io/service";
 /** On the pod template: hash of `node.yaml`, so that a change rolls. */
 export const CONFIG_ANNOTATION = "kvcluster.io/config";
-/** On ConfigMap NAME-access: the API server's issuer that the nodes were told. */
+/** On ConfigMap NAME-access: the API server's issuer that the nodes trust. */
 export const ISSUER_ANNOTATION = "kvcluster.io/issuer";
 /** On pods whose client port takes nothing but TLS. */
 export const SCHEME_ANNOTATION = "kvcluster.io/scheme";

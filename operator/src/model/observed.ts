@@ -1,6 +1,6 @@
 /**
- * What one pass of the reconciler saw: Kubernetes' objects and what each node said of itself. One
- * immutable value, plain JSON; `plan` reads nothing else.
+ * What one reconcile pass observed: the Kubernetes objects, and each node's report about itself. It
+ * is one immutable value, and the only input of `plan` besides the operator's defaults.
  */
 
 import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
@@ -11,6 +11,7 @@ import type { Mutation } from "./desired/mutations.ts";
 import type { KubeObject } from "./kube-object.ts";
 import type { Scheme } from "./names.ts";
 
+/** The fields of the nodes' StatefulSet that the planner reads. */
 export interface ObservedStatefulSet {
   readonly uid: string;
   /** `spec.replicas` */
@@ -32,6 +33,7 @@ export interface ObservedStatefulSet {
   readonly isDeleting: boolean;
 }
 
+/** The fields of a node's pod that the planner reads. */
 export interface ObservedPod {
   readonly name: string;
   readonly ordinal: number;
@@ -50,11 +52,11 @@ export interface ObservedPod {
   readonly deletingUntil: number | null;
   /** The node container was started this often. */
   readonly restarts: number;
-  /** The node container's startup probe has succeeded: its program has responded once. */
+  /** The node container's startup probe has succeeded: the node has responded once. */
   readonly isStarted: boolean;
   /**
-   * Kubernetes has called the pod not ready although its containers were when they were last heard
-   * of: the kubelet of its Kubernetes node no longer reports.
+   * The kubelet has stopped reporting: Kubernetes marked the pod as not ready, although its
+   * containers were last reported as ready.
    */
   readonly isKubeletSilent: boolean;
   /** Waiting reason (`CrashLoopBackOff`, `ImagePullBackOff`, …) or why it is not scheduled. */
@@ -70,10 +72,10 @@ export interface ObservedPod {
   readonly createdAt?: number;
 }
 
-/** A pod that nobody can make: a quota, pod security or a limit range rejects it. */
+/** A pod that can't be created, because a quota, pod security or a limit range rejects it. */
 export interface RejectedPod {
   readonly name: string;
-  /** The API server's response; null: no Event tells it. */
+  /** The API server's response; null if no Event has it. */
   readonly why: string | null;
   /** ms since the epoch. */
   readonly since: number;
@@ -134,6 +136,7 @@ export interface RecoveredIds {
   readonly to: string;
 }
 
+/** The fields of a node's PersistentVolumeClaim that the planner reads. */
 export interface ObservedClaim {
   readonly name: string;
   readonly ordinal: number;
@@ -182,7 +185,7 @@ export type NodePhase =
   | "draining"
   | "corrupt"
   | "removed"
-  /** Its program is older than its data; the data is whole. */
+  /** Its version is older than its data, which is intact. */
   | "incompatible";
 
 /** What the node in a pod responded; `unreachable` when it did not within the time limit. */
@@ -195,7 +198,7 @@ export type NodeView =
       readonly isReady: boolean;
       /** Why it is not ready, from `/readyz`. */
       readonly reasons: readonly string[];
-      /** `GET /v1/cluster`; null when the node has no identity or did not tell. */
+      /** `GET /v1/cluster`; null when the node has no identity or the request failed. */
       readonly status: ClusterStatus | null;
       readonly version: string | null;
       /** From the leader only. */
@@ -212,7 +215,7 @@ export interface ReportedKeys {
   readonly needs: readonly { readonly id: string; readonly neededBy: readonly string[] }[];
 }
 
-/** What came of looking for the API server's token issuer and keys. */
+/** The API server's token issuers and keys, or why they are unknown. */
 export type IssuerView =
   | {
       readonly type: "known";
@@ -228,7 +231,7 @@ export type IssuerView =
 export interface Capabilities {
   readonly serviceMonitor: boolean;
   readonly prometheusRule: boolean;
-  /** cert-manager's. Looked for only if the cluster uses it. */
+  /** cert-manager's. Checked only if the cluster uses it. */
   readonly certificate?: boolean;
 }
 
@@ -240,7 +243,7 @@ export interface ObservedKeyRing {
   readonly keys: readonly string[];
   /** A key service has encrypted a key. */
   readonly isWrapped: boolean;
-  /** Who makes its Secret and would undo a change. Left out: nobody but the operator. */
+  /** The controller that manages its Secret and would undo a change. Omitted: there is none. */
   readonly controller?: string;
   /** Of its Secret, ms since the epoch. */
   readonly createdAt: number;
@@ -252,7 +255,9 @@ export interface ObservedSecret {
   readonly uid: string;
   readonly keys: readonly string[];
   readonly isOwned: boolean;
-  /** A KVCluster of this name that was deleted owns it, too: it goes unless that is taken out. */
+  /**
+   * A deleted KVCluster of this name owns it, so it is deleted unless that reference is removed.
+   */
   readonly hasDeletedOwner?: boolean;
   /** Annotations that it should have and doesn't. */
   readonly lacks?: readonly Difference[];
@@ -268,7 +273,7 @@ export type ObservedOwnership = Pick<
   "name" | "isOwned" | "hasDeletedOwner" | "lacks"
 >;
 
-/** A certificate authority that clients of a cluster trust. */
+/** A CA that clients of a cluster trust. */
 export interface ObservedCa {
   /** Fingerprint. */
   readonly id: string;
@@ -310,6 +315,7 @@ export interface ObservedCertificates {
   readonly formerKeys?: { readonly from: number; readonly until: number };
 }
 
+/** The Kubernetes objects and the node responses of one KVCluster. */
 export interface Observed {
   readonly cluster: KVCluster;
   /** ms since the epoch. */
@@ -321,7 +327,7 @@ export interface Observed {
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
   /**
    * Secrets and volume claims that have the name of one of ours and not our label: `KIND/NAME`.
-   * They are in no other list. Claims are looked for only on a fresh read.
+   * They are in no other list. Claims are checked only on a fresh read.
    */
   readonly unmanaged: ReadonlySet<string>;
   /** Keys of the ConfigMaps that the spec names, by ConfigMap; absent: it does not exist. */

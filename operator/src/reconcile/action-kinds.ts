@@ -1,4 +1,4 @@
-/** Which actions may be carried out when: the order of a pass rests on these questions. Pure. */
+/** Classifies actions: which may run on cached data, and what a failure holds back. */
 import { type Action, isNeededByPods, type KubeAction, type StoreAction } from "../model/index.ts";
 
 const storeActions: ReadonlySet<Action["type"]> = new Set<StoreAction["type"]>([
@@ -22,7 +22,7 @@ export function isStoreAction(action: Action): action is StoreAction {
 const decidedFresh: ReadonlySet<string> = new Set(["StatefulSet", "PersistentVolumeClaim", "Pod"]);
 
 /**
- * A repair can be carried out on what a cache shows, before the store is asked: it is idempotent
+ * A repair can run on cached data, before the nodes are queried: it is idempotent
  * and takes nothing away from a member.
  */
 export function isRepair(action: Action): action is KubeAction {

@@ -33,7 +33,7 @@ export class ActionRunner {
     return this.#done;
   }
 
-  /** Whether something was done that cannot be taken back: its outcome is to be looked at soon. */
+  /** Whether an irreversible action was executed, so that the next pass should follow soon. */
   get hasChangedMuch(): boolean {
     return this.#hasChangedMuch;
   }
@@ -102,7 +102,7 @@ export class ActionRunner {
   }
 }
 
-/** What cannot be taken back, among what Kubernetes is asked for. */
+/** The irreversible Kubernetes actions. */
 const lasting: ReadonlySet<Action["type"]> = new Set(["deletePod", "evictPod", "deleteClaim"]);
 
 function known(access: StoreAccess | null): StoreAccess {

@@ -1,4 +1,4 @@
-/** The newest that a pass has read of its cluster, and what follows from it. */
+/** The latest observation of a pass, and the plan that follows from it. */
 import type { EventIntent, KVCluster, NodeView, Observed, Plan } from "../model/index.ts";
 import { isStoreAction } from "./action-kinds.ts";
 import { ClusterLost, describeAction } from "./failure.ts";
@@ -57,7 +57,9 @@ export class Decision {
     return found;
   }
 
-  /** The same for the resource as it is now. Its actions are the next pass's: no event of them. */
+  /**
+   * Plans again for the current resource. The actions and their Events are left to the next pass.
+   */
   async renew(): Promise<void> {
     const cluster = await this.refresh();
     if (this.#observed === null) return;

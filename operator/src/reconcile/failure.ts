@@ -4,6 +4,7 @@
  */
 import type { Action } from "../model/index.ts";
 
+/** Something that failed in a pass. */
 export interface Failure {
   /** What was tried, with names: `addMember demo-1`. */
   readonly attempted: string;
@@ -16,12 +17,13 @@ export interface Failure {
 }
 
 /** What an error without a code of its own is called: a bug of the operator. */
-export const INTERNAL_CODE = "internal";
+const INTERNAL_CODE = "internal";
 /** An eviction that a PodDisruptionBudget rejects: others' nodes have to come back first. */
 export const REJECTED_EVICTION_CODE = "disruptionBudget";
 /** A write that was worked out from an old object; the next pass sees the new one. */
 export const CONFLICT_CODE = "conflict";
 
+/** The `code` of an error, or `internal` if it has none. */
 export function codeOf(error: unknown): string {
   const hasCode = typeof error === "object" && error !== null && "code" in error;
   return hasCode && typeof error.code === "string" ? error.code : INTERNAL_CODE;
@@ -34,12 +36,12 @@ export function toFailure(attempted: string, error: unknown): Failure {
 
 const rejections: ReadonlySet<string> = new Set([REJECTED_EVICTION_CODE, "LEADER_UNCHANGED"]);
 
-/** It passes by itself, but not within milliseconds; if it lasts, somebody has to look. */
+/** It passes by itself, but not within milliseconds; if it lasts, it needs an intervention. */
 export function isRejection({ code }: Failure): boolean {
   return rejections.has(code);
 }
 
-/** Says what an action is, in few words and without stats that change from pass to pass. */
+/** Describes an action briefly, without numbers that change from pass to pass. */
 export function describeAction(action: Action): string {
   switch (action.type) {
     case "apply":
@@ -82,7 +84,7 @@ export function describeAction(action: Action): string {
     case "updateAddresses":
       return `${action.type === "removeMember" ? "remove" : "move"} member ${action.member}`;
     case "transferLeadership":
-      return `hand leadership to ${action.to ?? "the best voter"}`;
+      return `transfer leadership to ${action.to ?? "the best voter"}`;
   }
 }
 

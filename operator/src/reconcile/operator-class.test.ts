@@ -18,7 +18,7 @@ test("of two operators the first to record its class manages a cluster", async (
   ports.cached = clusterWith({ operatorClass: undefined } as object);
   ports.fresh = ports.cached;
   await run(ports, always(apply("Service")));
-  assert.deepEqual(ports.calls.slice(0, 3), ["status", "look cached", "apply Service"]);
+  assert.deepEqual(ports.calls.slice(0, 3), ["status", "observe cached", "apply Service"]);
   assert.equal(ports.statuses[0]?.operatorClass, OPERATOR_CLASS);
 
   const late = new Ports();

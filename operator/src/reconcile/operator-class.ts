@@ -13,7 +13,7 @@ function classOf({ spec, status }: KVCluster): string | undefined {
   return spec.operatorClass ?? status?.operatorClass;
 }
 
-/** Also when nobody manages it yet: then the class is recorded before anything is changed. */
+/** Also true if no operator manages it yet. The class is then recorded before any change. */
 export function isManagedBy(own: string, cluster: KVCluster): boolean {
   return (classOf(cluster) ?? own) === own;
 }

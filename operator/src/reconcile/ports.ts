@@ -1,4 +1,4 @@
-/** What a reconcile pass needs of the world. `kube/` and `members/` implement it, tests fake it. */
+/** The ports of a reconcile pass. `kube/` and `members/` implement them, and tests fake them. */
 import type {
   EventIntent,
   KubeAction,
@@ -13,8 +13,8 @@ import type {
 } from "../model/index.ts";
 
 /**
- * `cached`: as the watches have it, which may be late. `fresh`: asked of the API server now (a read
- * without resourceVersion), before anything that cannot be taken back.
+ * `cached`: from the watch caches, which may be stale. `fresh`: a consistent read from the API
+ * server (without a resourceVersion), required before any irreversible action.
  */
 export type ReadMode = "cached" | "fresh";
 
@@ -47,13 +47,15 @@ export type KubeView = Omit<Observed, "nodes" | "now">;
 
 /** The API server as one KVCluster sees it. Errors are `KubeError`s with a stable code. */
 export interface KubePort {
-  /** The resource, cached unless told otherwise; null when it is gone. */
+  /** Reads the KVCluster, by default from the cache. Returns null if it doesn't exist. */
   cluster(key: ClusterKey, mode?: ReadMode): Promise<KVCluster | null>;
   /**
-   * Everything but the nodes, Secrets by name. `fresh` reads at least the StatefulSet, pods and
-   * claims again; `cluster` is then the one of a fresh read, too.
+   * Reads the Kubernetes objects of a cluster. Secrets are always read by name. `fresh` also reads
+   * the StatefulSet, pods and claims from the API server, and needs a fresh `cluster`.
+   * @throws KubeError
    */
   observe(cluster: KVCluster, mode?: ReadMode): Promise<KubeView>;
+  /** Executes an action. Repeating it is safe. @throws KubeError */
   execute(cluster: KVCluster, action: KubeAction): Promise<void>;
   /**
    * Writes the complete status, with the resourceVersion of `cluster` as a precondition: a status
@@ -61,21 +63,22 @@ export interface KubePort {
    * cluster's id). @throws KubeError of code `conflict` when `cluster` is not the newest
    */
   writeStatus(cluster: KVCluster, status: KVClusterStatus): Promise<void>;
+  /** Records an Event on the KVCluster. Repeats are merged into a series. @throws KubeError */
   recordEvent(cluster: KVCluster, event: EventIntent): Promise<void>;
-  /** Reads the auth Secret by name for a token of the operator; null when there is none yet. */
+  /** The secret that signs the operator's tokens. Returns null if its Secret doesn't exist. */
   adminSecret(cluster: KVCluster): Promise<Uint8Array | null>;
 }
 
 /** The nodes of one store. */
 export interface MembersPort {
-  /** Asks every pod with an address, in parallel, each within its time limit. */
+  /** Queries all pods that have an IP, in parallel. One that times out is `unreachable`. */
   queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]>;
-  /** @throws MembersError with the node's problem code */
+  /** Sends a request to the store. @throws MembersError with the node's error code */
   execute(cluster: KVCluster, action: StoreAction, view: StoreAccess): Promise<StoreResult>;
   /**
-   * Names of the members by the leader's own response of now, confirmed by a majority of its voters
-   * and by a linearizable read: nobody outside it is a member. @throws MembersError when the store
-   * cannot prove it
+   * The names of the current members, from the leader, confirmed by a majority of the voters and a
+   * linearizable read.
+   * @throws MembersError if the store can't confirm them
    */
   confirmMembers(cluster: KVCluster, view: StoreAccess): Promise<ReadonlySet<string>>;
   /** The cluster is gone: closes its connections. */
@@ -87,10 +90,11 @@ export interface NodeAccess {
   readonly pods: readonly ObservedPod[];
   /** For tokens of the operator's. */
   readonly secret: Uint8Array;
-  /** That have signed the nodes' certificates, PEM. Empty: none is known. */
+  /** The CAs of the nodes' certificates, in PEM. Empty if none is known. */
   readonly caCerts: string;
 }
 
+/** `NodeAccess`, and the responses from which the leader is chosen. */
 export interface StoreAccess extends NodeAccess {
   readonly nodes: readonly NodeView[];
 }
@@ -100,6 +104,7 @@ export type StoreResult =
   | { readonly type: "done" }
   | { readonly type: "bootstrapped"; readonly clusterId: string };
 
+/** Identifies a KVCluster. */
 export interface ClusterKey {
   readonly namespace: string;
   readonly name: string;
@@ -113,12 +118,13 @@ export interface Clock {
 /** `plan` of the model. Pure. */
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 
+/** The ports and settings that `reconcile` needs. */
 export interface ReconcileParts {
   readonly kube: KubePort;
   readonly members: MembersPort;
   readonly clock: Clock;
   readonly plan: Planner;
-  /** Clusters of another class are left alone. */
+  /** This operator's class. It ignores clusters of another class. */
   readonly operatorClass: string;
   readonly defaults: OperatorDefaults;
 }

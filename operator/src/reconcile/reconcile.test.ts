@@ -24,17 +24,17 @@ test("objects are repaired before the store is asked, also when the store is sil
   const ports = new Ports();
   const silent = Promise.withResolvers<readonly NodeView[]>();
   ports.queryNodes = () => {
-    ports.calls.push("survey");
+    ports.calls.push("query nodes");
     return silent.promise;
   };
   const pass = run(ports, always(apply("Service"), apply("ConfigMap")));
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(ports.calls, [
-    "look cached",
+    "observe cached",
     "apply Service",
     "apply ConfigMap",
     "secret",
-    "survey",
+    "query nodes",
   ]);
   silent.resolve([]);
   const { done, failures } = await pass;
@@ -44,7 +44,7 @@ test("objects are repaired before the store is asked, also when the store is sil
 test("a settled cluster causes neither a write nor a fresh read", async () => {
   const ports = new Ports();
   const result = await run(ports, always());
-  assert.deepEqual(ports.calls, ["look cached", "secret", "survey"]);
+  assert.deepEqual(ports.calls, ["observe cached", "secret", "query nodes"]);
   assert.equal(result.requeueAfterMs, 30_000);
 });
 
@@ -56,7 +56,7 @@ test("what cannot be taken back is planned again on a fresh read", async () => {
     return { actions: nodes.length === 0 ? [] : [deletePod] };
   });
   assert.deepEqual(seen, ["1.1.1.1 0", "1.1.1.1 1", "1.1.1.1 1"]);
-  assert.deepEqual(ports.calls.slice(3), ["read cluster", "look fresh", "deletePod"]);
+  assert.deepEqual(ports.calls.slice(3), ["read cluster", "observe fresh", "deletePod"]);
   assert.ok(result.requeueAfterMs <= 1_000, "its outcome is looked at soon");
 });
 
@@ -77,7 +77,7 @@ test("the StatefulSet waits for the fresh read: caches may not know of a member"
     ports.statefulSet = { replicas: 3 } as ObservedStatefulSet;
     await run(ports, always(apply("StatefulSet", "apps/v1", { replicas })));
     const at = ports.calls.indexOf("apply StatefulSet");
-    assert.equal(ports.calls[at - 1], "look fresh");
+    assert.equal(ports.calls[at - 1], "observe fresh");
   }
 });
 
@@ -92,12 +92,12 @@ test("a pod template that the API server never takes leaves the store looked aft
   );
 });
 
-test("without what a pod needs to start nothing more is changed, which is told", async () => {
+test("without what a pod needs to start nothing more is changed, which is reported", async () => {
   const ports = new Ports();
   ports.failing.set("apply ServiceAccount", codeError("forbidden", "not allowed"));
   const account = { ...apply("ServiceAccount"), isNew: true };
   const { failures } = await run(ports, always(account, apply("Service"), addMember));
-  const tried = ["look cached", "apply ServiceAccount", "secret", "survey", "status"];
+  const tried = ["observe cached", "apply ServiceAccount", "secret", "query nodes", "status"];
   assert.deepEqual(ports.calls, tried);
   assert.deepEqual(
     failures.map(({ attempted, code }) => [attempted, code]),
@@ -189,7 +189,7 @@ test("what the cluster can do without holds nothing up", async () => {
   assert.equal(failures.length, 2, "each is tried once in a pass");
 });
 
-test("a store that cannot be asked changes nothing but is told", async () => {
+test("a store that cannot be asked changes nothing but is reported", async () => {
   const ports = new Ports();
   ports.failing.set("secret", codeError("timeout"));
   const { failures, done } = await run(ports, always(apply("Service"), addMember));
@@ -200,20 +200,20 @@ test("a store that cannot be asked changes nothing but is told", async () => {
   );
 });
 
-test("a store that cannot be asked is not said to be away: what was told stands", async () => {
+test("a store that cannot be asked is not said to be away: what was reported stands", async () => {
   const ports = new Ports();
   const reported = { ready: "3/3", observedGeneration: 1, conditions: [] };
   ports.cached = clusterWith(reported);
   ports.fresh = ports.cached;
-  ports.failing.set("survey", codeError("timeout"));
+  ports.failing.set("query nodes", codeError("timeout"));
   const statusEvents = [{ type: "Warning", reason: "QuorumLost", note: "" }] as const;
   const blind = { actions: [], statusEvents, events: statusEvents, status: { ready: "0/3" } };
   const { failures } = await run(ports, () => blind);
-  assert.equal(failures[0]?.attempted, "ask the nodes");
+  assert.equal(failures[0]?.attempted, "query the nodes");
   assert.deepEqual([ports.statuses, ports.events], [[], []]);
 });
 
-test("what is news only to the resource as it is now is told before its status", async () => {
+test("a change that only the current resource shows is reported before its status", async () => {
   const ports = new Ports();
   const before = clusterWith();
   ports.fresh = { ...before, metadata: { ...before.metadata, generation: 2 } };
@@ -296,9 +296,9 @@ test("a status that was worked out from an old resource is worked out again", as
   ]);
 });
 
-test("the status is told also when looking, planning or an event fails", async () => {
+test("the status is reported also when observing, planning or an event fails", async () => {
   for (const [failing, expected] of [
-    ["look cached", "look at the cluster"],
+    ["observe cached", "observe the cluster"],
     ["event Decided", "record the event Decided"],
   ] as const) {
     const ports = new Ports();
@@ -317,7 +317,7 @@ test("the status is told also when looking, planning or an event fails", async (
   assert.equal(ports.statuses[0]?.conditions?.[0]?.reason, "ActionFailed");
 });
 
-test("events are told before the status that they tell of, lest a crash swallow them", async () => {
+test("events are recorded before the status, so that a crash loses none", async () => {
   const ports = new Ports();
   const events = [{ type: "Normal", reason: "ScalingDone", note: "" }] as const;
   await run(ports, () => ({ actions: [], events, status: { ready: "1/1" } }));

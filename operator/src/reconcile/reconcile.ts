@@ -23,6 +23,7 @@ import { isManagedBy, otherOperatorEvent } from "./operator-class.ts";
 import type { ClusterKey, KubeView, ReconcileParts, StoreAccess } from "./ports.ts";
 import { StatusWriter } from "./status-writer.ts";
 
+/** The outcome of a pass, from which the controller schedules the next one. */
 export type ReconcileResult =
   /**
    * The resource is gone or going; its children go with it (owner references). Or it is managed by
@@ -34,12 +35,12 @@ export type ReconcileResult =
       readonly cluster: KVCluster;
       /** As it should be now, whether or not it could be written. */
       readonly status: KVClusterStatus;
-      /** What was carried out, in few words, in order. */
+      /** The executed actions, described briefly, in order. */
       readonly done: readonly string[];
       /** Not empty: try again with backoff, not after `requeueAfterMs`. */
       readonly failures: readonly Failure[];
       readonly requeueAfterMs: number;
-      /** Instead of the backoff after failures: all of them pass, and not soon. */
+      /** Replaces the backoff if all failures are transient but unlikely to clear at once. */
       readonly retryAfterMs?: number;
     };
 
@@ -59,10 +60,10 @@ export async function reconcile(parts: ReconcileParts, key: ClusterKey): Promise
   return await new Pass(parts, cluster).run();
 }
 
-/** After something that cannot be taken back, its outcome is looked at soon. */
+/** Delay until the next pass after an irreversible action. */
 const REQUEUE_AFTER_CHANGE_MS = 1_000;
 
-/** What others have to end first is not asked for again and again. */
+/** Delay until a rejected action is retried. */
 const RETRY_REJECTION_MS = 5_000;
 
 export class Pass {
@@ -87,7 +88,7 @@ export class Pass {
     const writer = this.#writer;
     try {
       const failure = await attempts.make("record the operator's class", () => writer.claim());
-      if (failure === null) await attempts.make("look at the cluster", () => this.#work());
+      if (failure === null) await attempts.make("observe the cluster", () => this.#work());
       await attempts.make("write the status", () => writer.publish());
     } catch (error) {
       if (error instanceof ClusterLost) return { type: "gone" };
@@ -126,7 +127,7 @@ export class Pass {
     const { cluster } = this.#decision;
     const known = { pods: view.pods, caCerts: trustedCaCerts(view) };
     let access: StoreAccess = { ...known, nodes: [], secret: new Uint8Array() };
-    const failure = await this.#attempts.make("ask the nodes", async () => {
+    const failure = await this.#attempts.make("query the nodes", async () => {
       const secret = await kube.adminSecret(cluster);
       if (secret === null) return;
       const nodes = await members.queryNodes(cluster, { ...known, secret });
@@ -164,7 +165,7 @@ export class Pass {
   }
 }
 
-/** What a node said counts for the pod that was asked, not for its successor of the same name. */
+/** A response is valid only for the pod that was queried, not for a new pod of the same name. */
 function isSamePod(node: NodeView, seen: KubeView, now: KubeView): boolean {
   const asked = seen.pods.find(({ name }) => name === node.pod);
   const found = now.pods.find(({ name }) => name === node.pod);

@@ -26,7 +26,7 @@ test("without failures the status stays as planned", () => {
   assert.equal(reportFailures(status, [], context), status);
 });
 
-test("what passes by itself is told with Progressing, and only while something progresses", () => {
+test("a transient failure is added to Progressing, but only while that is True", () => {
   const busy = { conditions: [condition("Progressing", "True"), condition("Degraded", "False")] };
   const status = reportFailures(busy, [failure("CHANGE_REJECTED")], context);
   assert.match(status.conditions?.[0]?.message ?? "", /^As planned\. Could not grow claim/);
@@ -47,7 +47,7 @@ test("what lasts makes the cluster Degraded, since now, and since then the next 
   assert.deepEqual(reportFailures(planned, [failure("forbidden")], later), once);
 });
 
-test("an eviction that a budget rejects is no fault until it has lasted for five minutes", () => {
+test("an eviction that a budget rejects is an error only after five minutes", () => {
   const planned = {
     conditions: [condition("Progressing", "True"), condition("Degraded", "False")],
   };
@@ -78,7 +78,9 @@ test("so is a leader that was asked to hand over and still leads", () => {
   const planned = {
     conditions: [condition("Progressing", "True"), condition("Degraded", "False")],
   };
-  const stays = [toFailure("hand leadership to demo-1", { code: "LEADER_UNCHANGED", message: "" })];
+  const stays = [
+    toFailure("transfer leadership to demo-1", { code: "LEADER_UNCHANGED", message: "" }),
+  ];
   const first = reportFailures(planned, stays, context);
   assert.equal(first.conditions?.[1]?.status, "False");
   const late = reportFailures(planned, stays, {
@@ -96,7 +98,7 @@ test("a cluster that is Degraded for a reason of its own keeps it", () => {
   assert.match(degraded?.message ?? "", /forbidden/);
 });
 
-test("a status that could not be planned tells of a failure once", () => {
+test("a status that could not be planned reports a failure once", () => {
   const unplanned = { ...context, isPlanned: false };
   const first = reportFailures(
     { conditions: [condition("Degraded", "True")] },

@@ -38,7 +38,7 @@ export class StatusWriter {
   #newClusterId: string | undefined;
   /** What this pass has written last, and for which version of the resource. */
   #written: { readonly cluster: KVCluster; readonly status: KVClusterStatus } | null = null;
-  /** Events of this pass: the status may be told more than once. */
+  /** Events that this pass has recorded. It may write the status more than once. */
   readonly #recorded = new Set<string>();
 
   constructor(parts: StatusWriterParts) {
@@ -78,15 +78,16 @@ export class StatusWriter {
   }
 
   /**
-   * Events first: they say how the status changes. Killed in between, they are told again. If the
-   * resource has changed meanwhile, so may have what is to be told. @throws ClusterLost
+   * Records the Events, then writes the status. After a crash in between, the next pass records
+   * them again. If the resource has changed meanwhile, it plans again and retries once.
+   * @throws ClusterLost
    */
   async publish(): Promise<void> {
     await this.#recordEvents();
     if (await this.#write()) return;
     await this.#parts.decision.renew();
     await this.#recordEvents();
-    if (!(await this.#write())) throw new Error("the resource changes faster than it is told of");
+    if (!(await this.#write())) throw new Error("the resource changed twice during the write");
   }
 
   /** False when the resource has changed since it was read. */
@@ -125,15 +126,15 @@ export class StatusWriter {
 }
 
 /** Reason of a Degraded condition that this file makes; `docs/operations/conditions.md`. */
-export const ACTION_FAILED_REASON = "ActionFailed";
+const ACTION_FAILED_REASON = "ActionFailed";
 
 /** An Event's or condition's message is for people: enough to act on, not a page. */
 const MESSAGE_CHARACTERS_MAX = 400;
 
-/** A rejection that passes by itself and has not for so long is a fault. */
+/** A transient rejection that lasts this long makes the cluster Degraded. */
 const REJECTED_FOR_MS = 300_000;
 
-/** What passes by itself, or is expected while the cluster changes: no reason to alarm anybody. */
+/** Errors that are transient, or expected while the cluster changes. */
 const passingCodes: ReadonlySet<string> = new Set([
   ...["conflict", "notFound", "alreadyExists", "gone"],
   ...["tooManyRequests", "unavailable", "timeout", "aborted"],
@@ -147,14 +148,13 @@ export interface ReportContext {
   readonly generation: number;
   /** ms since the epoch. */
   readonly now: number;
-  /** False: the status is the live one, whose messages tell of earlier failures. */
+  /** False: the status is the live one, whose messages include earlier failures. */
   readonly isPlanned: boolean;
 }
 
 /**
- * The first failure that does not pass by itself makes the cluster Degraded, unless it is so for a
- * reason of its own, to which the failure is added. Passing ones are told with Progressing, if
- * something progresses.
+ * Adds failures to a status. The first permanent one makes the cluster Degraded, or is appended if
+ * it already is. A transient one is appended to Progressing, if that is True.
  */
 export function reportFailures(
   status: KVClusterStatus,
@@ -209,7 +209,7 @@ function isLasting(
 }
 
 /** An eviction that was rejected restarts nothing: the Event says that instead. */
-export function withRejections(
+function withRejections(
   events: readonly EventIntent[],
   failures: readonly Failure[],
 ): readonly EventIntent[] {

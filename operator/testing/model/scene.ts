@@ -37,13 +37,13 @@ export interface Scene {
   /** Ordinals. Default: every pod's. The id of member i is 10 + i. */
   readonly voters?: readonly number[];
   readonly learners?: readonly number[];
-  /** Ordinal; null: nobody leads. Default 0. */
+  /** Ordinal; null: there is no leader. Default 0. */
   readonly leader?: number | null;
   readonly nodes?: Readonly<Record<number, SpecialNode>>;
   /** Ids of nodes that are not 10 + i. */
   readonly ids?: Readonly<Record<number, number>>;
   readonly clusterIds?: Readonly<Record<number, string>>;
-  /** Ordinals that the leader hears though they do not answer us. */
+  /** Ordinals that the leader hears though they do not respond. */
   readonly heard?: readonly number[];
   readonly lag?: Readonly<Record<number, number>>;
   readonly alarms?: Readonly<Record<number, Alarm["code"]>>;

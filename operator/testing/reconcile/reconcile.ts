@@ -127,7 +127,7 @@ export class Ports implements KubePort, MembersPort {
     return mode === "fresh" ? this.fresh : this.cached;
   }
   async observe(cluster: KVCluster, mode = "cached"): Promise<KubeView> {
-    await this.#call(`look ${mode}`);
+    await this.#call(`observe ${mode}`);
     return {
       cluster,
       children: new Map(),
@@ -151,7 +151,7 @@ export class Ports implements KubePort, MembersPort {
     return new Uint8Array(32);
   }
   async queryNodes(): Promise<readonly NodeView[]> {
-    await this.#call("survey");
+    await this.#call("query nodes");
     return this.queried;
   }
   async confirmMembers(): Promise<ReadonlySet<string>> {

@@ -109,7 +109,7 @@ export class SimKubernetes {
   readonly brokenClasses: Set<string> = new Set(["missing"]);
   /** A quota: no pod is created beyond so many. */
   podsMax: number = Number.POSITIVE_INFINITY;
-  /** The StatefulSet has had too many: none tells why a pod is rejected. */
+  /** The StatefulSet has had too many: none reports why a pod is rejected. */
   areEventsDropped = false;
   readonly #rejectedSince = new Map<number, number>();
   readonly #random: Random;

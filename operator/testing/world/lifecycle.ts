@@ -1,4 +1,4 @@
-/** The life of a cluster in a world without chance faults. */
+/** The life of a cluster in a world without random faults. */
 import type { Condition, KVClusterSpec } from "../../src/model/api/types.ts";
 import { createPlanner } from "../../src/model/plan/plan.ts";
 import { makeCluster, planStatefulSetOnly } from "../model/plan.ts";

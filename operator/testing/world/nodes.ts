@@ -176,7 +176,7 @@ export class SimNodes {
     assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
     this.#checkClaim(claim);
     const id = store.addLearner(name);
-    // Stopped in between: a learner that nobody is.
+    // Stopped in between: a learner without a node.
     if (this.#world.random.chance(0.1)) throw new Error("the join was lost");
     claim.disk = store.newDisk(id);
   }

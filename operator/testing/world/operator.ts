@@ -102,7 +102,7 @@ export class SimOperator {
     return plan;
   }
 
-  /** @param tell writes the status: a replacement is known to come before it is made */
+  /** @param publish writes the status: a replacement is known to come before it is made */
   #execute(actions: readonly Action[], publish: () => void = () => {}): boolean {
     for (const action of actions) {
       const key = JSON.stringify(action);

@@ -150,7 +150,7 @@ export class SimStore {
   #replicate(disk: Disk): void {
     if (disk.clusterId !== this.clusterId || disk.isCorrupt || disk.isRemoved) return;
     const member = this.members.find(({ id }) => id === disk.nodeId);
-    // A node that was down while it was removed is never told.
+    // A node that was down while it was removed is never reported.
     const knewItself = disk.members.some(({ id }) => id === disk.nodeId);
     if (member === undefined) {
       disk.isRemoved = knewItself && disk.nodeId % 2 === 0;

@@ -74,9 +74,9 @@ export class World {
   mayLoseData = false;
   volumeGrowth: VolumeGrowth = "done";
   /** Why the user's pod template makes every StatefulSet invalid. */
-  templateFault: string | null = null;
+  templateError: string | null = null;
   /** Why the StatefulSet may not be recreated: a quota, or a policy against deletions. */
-  replacementFault: string | null = null;
+  replacementError: string | null = null;
   /** Runs when an eviction arrives, before the API server handles it. */
   beforeEviction: (() => void) | null = null;
   /** A quota or a policy. Returns why an object may not be applied, or null if it may. */
@@ -381,7 +381,7 @@ export class World {
   }
 
   #validateTemplate(): void {
-    if (this.templateFault !== null) throw new SimKubeError("invalid", this.templateFault);
+    if (this.templateError !== null) throw new SimKubeError("invalid", this.templateError);
   }
 
   #checkReplicas(replicas: number): void {
@@ -399,7 +399,7 @@ export class World {
 
   #orphanStatefulSet(uid: string): void {
     this.#validateTemplate();
-    if (this.replacementFault !== null) throw new SimKubeError("forbidden", this.replacementFault);
+    if (this.replacementError !== null) throw new SimKubeError("forbidden", this.replacementError);
     if (this.kubernetes.statefulSet?.uid === uid) this.deleteChild(STATEFUL_SET);
   }
 

@@ -242,7 +242,7 @@ test("silent, foreign and untrusting nodes are distinguished", DEADLINE, async (
   assert.deepEqual(view, {
     pod: "node-9",
     type: "unreachable",
-    why: 'node "node-1" answers at its address',
+    why: 'node "node-1" responds at its address',
   });
   await lost.close();
 

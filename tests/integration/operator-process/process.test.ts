@@ -154,7 +154,7 @@ test("without Kubernetes it says so", DEADLINE, async (t) => {
   const { KUBECONFIG: _, ...rest } = env;
   const operator = new Operator(rest);
   assert.equal(await operator.ended, 2);
-  assert.match(operator.output, /no Kubernetes cluster to speak to/);
+  assert.match(operator.output, /no Kubernetes cluster is configured/);
 });
 
 test("a CRD that is absent or older is rejected with what to do", DEADLINE, async (t) => {
@@ -210,7 +210,7 @@ test("a leader that loses the Lease ends and says why", DEADLINE, async (t) => {
   await operator.leads();
   takeLease(leases, "another");
   assert.equal(await operator.ended, 3);
-  assert.match(operator.output, /the Lease was lost/);
+  assert.match(operator.output, /lost the Lease/);
   assert.equal(holderOf(leases), "another");
 });
 

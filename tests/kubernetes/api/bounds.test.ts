@@ -23,7 +23,7 @@ import {
 
 const server = atApiServer("bounds");
 
-interface Place {
+interface Field {
   readonly path: Path;
   readonly schema: JsonObject;
   /** A legal spec that has a value there. */
@@ -36,12 +36,12 @@ function field(holder: JsonObject, key: string): JsonObject {
 }
 
 /** Every field, list item and map value of the schema for which `base` has a value. */
-function* places({ path, schema, base }: Place): Iterable<Place> {
+function* fieldsOf({ path, schema, base }: Field): Iterable<Field> {
   yield { path, schema, base };
   const value = at(base, path);
   if (Array.isArray(value)) {
     for (const i of value.keys()) {
-      yield* places({ path: [...path, i], schema: field(schema, "items"), base });
+      yield* fieldsOf({ path: [...path, i], schema: field(schema, "items"), base });
     }
   }
   if (!isJsonObject(value)) return;
@@ -50,15 +50,15 @@ function* places({ path, schema, base }: Place): Iterable<Place> {
     const isKnown = Object.keys(inner).length > 0;
     const below = isKnown ? inner : field(schema, "additionalProperties");
     if (Object.keys(below).length > 0)
-      yield* places({ path: [...path, name], schema: below, base });
+      yield* fieldsOf({ path: [...path, name], schema: below, base });
   }
 }
 
 const spec = field(field(rootStructure, "properties"), "spec");
 
-function below(path: readonly string[], base: Json): Iterable<Place> {
+function below(path: readonly string[], base: Json): Iterable<Field> {
   const schema = path.reduce((outer, name) => field(field(outer, "properties"), name), spec);
-  return places({ path, schema, base });
+  return fieldsOf({ path, schema, base });
 }
 
 const all = [
@@ -68,7 +68,7 @@ const all = [
   ...below(["encryption"], webRestoreSpec),
 ];
 
-interface Case extends Place {
+interface Case extends Field {
   readonly what: string;
   readonly value: Json;
 }

@@ -85,7 +85,7 @@ test("each value of the operator's chart is tried away from its default", () => 
 
 for (const helm of helms) {
   for (const chart of [operatorChart, clusterChart]) {
-    test(`${helm} finds no fault in ${chart.slice(root.length + 1)}`, async () => {
+    test(`${helm} finds no error in ${chart.slice(root.length + 1)}`, async () => {
       const images = chart === operatorChart ? ["--set", imageValues.join(",")] : [];
       await mustRun(helm, ["lint", "--strict", chart, ...images]);
     });

@@ -124,7 +124,7 @@ test("what is taken out of the intent goes from the live object too", async () =
   assert.equal(live.metadata.labels?.["team"], undefined);
 });
 
-/** Plans and carries out until there is nothing left to do. */
+/** Plans and executes until there is nothing left to do. */
 function settle(members: Family): Promise<boolean> {
   return becomes(
     "no more actions",
@@ -137,7 +137,7 @@ function settle(members: Family): Promise<boolean> {
   );
 }
 
-test("fields that nobody may change are put right by making the object again", async () => {
+test("immutable fields are changed by recreating the object", async () => {
   const plain = family("plain");
   const before = await stage().read(childIn(plain, "StatefulSet/plain"));
   const larger = grown(plain, "30Gi");

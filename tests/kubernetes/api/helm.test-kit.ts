@@ -36,13 +36,13 @@ export interface Rendering {
 
 export async function render(rendering: Rendering): Promise<string> {
   const { helm, chart, namespace, values } = rendering;
-  const place = ["-n", namespace, ...kubeVersion];
+  const flags = ["-n", namespace, ...kubeVersion];
   const images = chart === operatorChart ? imageValues : [];
   return await mustRun(helm, [
     "template",
     "trial",
     chart,
-    ...place,
+    ...flags,
     ...set([...images, ...values]),
   ]);
 }

@@ -91,7 +91,7 @@ for (const image of images) {
     }
   });
 
-  test(`the ${image} image tells what it is and runs as an ordinary user`, async (t) => {
+  test(`the ${image} image reports what it is and runs as an ordinary user`, async (t) => {
     if (chooseProvider() === "external") return t.skip("the images weren't built here");
     const config = await inspect(built[image]);
     assert.equal(config.User, "10001:10001");

@@ -84,8 +84,8 @@ export class RecordedRights {
       "impersonate-group": ["system:serviceaccounts", "system:authenticated"],
     };
     delete headers.host;
-    const place = { host: "127.0.0.1", port: this.#upstream, path: url, method };
-    const onward = open({ ...place, headers }, (reply) => {
+    const target = { host: "127.0.0.1", port: this.#upstream, path: url, method };
+    const onward = open({ ...target, headers }, (reply) => {
       this.#note(method, url, reply.statusCode ?? 0);
       response.writeHead(reply.statusCode ?? 502, reply.headers);
       reply.pipe(response);

@@ -75,9 +75,11 @@ test("every field of status is kept, and only by the status subresource", async 
   const kept = await server().kube.get<{ status?: object }>(path);
   assert.deepEqual(kept.status, { observedGeneration: -1 }, "GitOps tools wait for a generation");
   await server().kube.patch(`${path}/status?fieldValidation=Strict`, { status });
-  const told = await server().kube.get<{ status: object; metadata: { generation: number } }>(path);
-  assert.deepEqual(told.status, status);
-  assert.equal(told.metadata.generation, 1, "status is no new generation");
+  const reported = await server().kube.get<{ status: object; metadata: { generation: number } }>(
+    path,
+  );
+  assert.deepEqual(reported.status, status);
+  assert.equal(reported.metadata.generation, 1, "status is no new generation");
 });
 
 test("the scale subresource shows status and sets spec.replicas", async () => {
@@ -98,9 +100,9 @@ test("kubectl scale beyond the bounds is rejected", async () => {
   await assert.rejects(server().kube.patch(path, { spec: { replicas: 10 } }), /less than or equal/);
 });
 
-test("`kubectl explain` tells what a field means", async () => {
-  const told = await server().kube.kubectl(["explain", "kvc.spec.storage.size"]);
-  assert.match(told, /Size of each node's volume/);
+test("`kubectl explain` reports what a field means", async () => {
+  const reported = await server().kube.kubectl(["explain", "kvc.spec.storage.size"]);
+  assert.match(reported, /Size of each node's volume/);
 });
 
 test("the sample is legal as it stands", async () => {

@@ -208,13 +208,13 @@ test("the operator's parts work with the chart's rights", { timeout: 300_000 }, 
   await applyCluster(switched(true));
   await holds("the cluster is seen", async () => (await port.cluster(key)) !== null);
   await settle();
-  const told = { type: "Normal", reason: "Scaling", note: "from 1 to 3" } as const;
+  const reported = { type: "Normal", reason: "Scaling", note: "from 1 to 3" } as const;
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
-  await port.recordEvent(cluster, told);
-  // Another process tells the same, and counts.
+  await port.recordEvent(cluster, reported);
+  // Another process reports the same, and counts.
   const restarted = new EventRecorder({ connection, clock: systemClock, instance: "other" });
-  await restarted.record(cluster, told);
+  await restarted.record(cluster, reported);
 
   await applyCluster({ ...switched(false), podTemplate: { labels: { a: "b" } } });
   await holds("the change is seen", async () => {

@@ -15,15 +15,15 @@ import { fullSpec, type Path, put, shownPath } from "./specs.test-kit.ts";
 
 const server = atApiServer("rules");
 
-interface Told {
+interface Reported {
   readonly path: string;
   readonly message: string;
 }
 
 /** Every rejection seen, to be held against the schema. */
-const told: Told[] = [];
+const reported: Reported[] = [];
 
-function withoutPlaces(path: string): string {
+function withoutIndexes(path: string): string {
   return path.replaceAll(/\[\d+\]/g, "[]");
 }
 
@@ -33,7 +33,7 @@ function assertRejected(response: Response, expected: { field: string; says: str
   const causes = response.type === "rejected" ? response.causes : [];
   const hit = causes.find((cause) => cause.field === field && cause.message.includes(`: ${says}`));
   assert.ok(hit, `${field}: ${says}\nin ${JSON.stringify(causes, null, 1)}`);
-  told.push({ path: withoutPlaces(field), message: hit.message });
+  reported.push({ path: withoutIndexes(field), message: hit.message });
 }
 
 /** [where, what is put there, how the message begins, where the message is said if elsewhere] */
@@ -292,10 +292,10 @@ test("a name or a value that must be unique is rejected the second time", async 
   for (const [path, value, where] of twice) {
     const response = await server().tryCreate(put(fullSpec, path, value));
     const causes = response.type === "rejected" ? response.causes : [];
-    const isTold = causes.some(
+    const isReported = causes.some(
       (cause) => cause.field.endsWith(where) && cause.message.startsWith("Duplicate value"),
     );
-    assert.ok(isTold, `${where}: ${JSON.stringify(response)}`);
+    assert.ok(isReported, `${where}: ${JSON.stringify(response)}`);
   }
 });
 
@@ -380,7 +380,7 @@ test("the backup can be corrected until the store exists, and never changed late
 });
 
 /** Every rule of a schema, with the path that the API server gives its rejections. */
-function* rulesIn(schema: Json | undefined, path: string): Iterable<Told> {
+function* rulesIn(schema: Json | undefined, path: string): Iterable<Reported> {
   if (!isJsonObject(schema)) return;
   const rules = schema["x-kubernetes-validations"];
   for (const rule of Array.isArray(rules) ? rules : []) {
@@ -400,10 +400,12 @@ function* rulesIn(schema: Json | undefined, path: string): Iterable<Told> {
 test("each rule of the CRD was broken by a case above", () => {
   const rules = [...rulesIn(rootStructure, "")];
   assert.ok(rules.length >= 40, `${rules.length} rules`);
-  const isTold = ({ path, message }: Told): boolean =>
-    told.some((rejection) => rejection.path === path && rejection.message.endsWith(`: ${message}`));
+  const isReported = ({ path, message }: Reported): boolean =>
+    reported.some(
+      (rejection) => rejection.path === path && rejection.message.endsWith(`: ${message}`),
+    );
   assert.deepEqual(
-    rules.filter((rule) => !isTold(rule)),
+    rules.filter((rule) => !isReported(rule)),
     [],
   );
 });

@@ -72,8 +72,8 @@ async function areReadable(program: ProgramPod): Promise<ManyKeys> {
   const checked = await becomes(
     "all keys were read",
     async () => {
-      const told: ManyKeys = JSON.parse(await program.ask("/"));
-      return told.found === null ? new NotYet("reading") : told;
+      const reported: ManyKeys = JSON.parse(await program.ask("/"));
+      return reported.found === null ? new NotYet("reading") : reported;
     },
     { withinMs: 600_000, everyMs: 2_000 },
   );
@@ -82,7 +82,7 @@ async function areReadable(program: ProgramPod): Promise<ManyKeys> {
 }
 
 /** No node needs a key but the active one. */
-async function areEncryptedAnew(store: Store): Promise<void> {
+async function areReencrypted(store: Store): Promise<void> {
   const names = (await store.pods()).map(({ metadata }) => metadata.name);
   const ask = (metric: string): Promise<readonly number[]> =>
     Promise.all(names.map((name) => store.metric(name, metric).catch(() => -1)));
@@ -131,7 +131,7 @@ test("a million values get another key under load, and the former one is deleted
           active: "key-new",
           keys: { ...keys, "key-new": key },
         }));
-        await areEncryptedAnew(store);
+        await areReencrypted(store);
       });
       stage().measure(t, { keys: KEYS, "encrypted again within s": seconds });
       await ring.change(({ keys, ...rest }) => ({

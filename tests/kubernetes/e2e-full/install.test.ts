@@ -70,7 +70,7 @@ test("administrators with kv and the generated secret; five nodes", {
   assert.equal((await store.status()).members?.length, 5);
 });
 
-test("kubectl describe tells the story of the scale-up", { timeout: 240_000 }, async () => {
+test("kubectl describe shows the Events of the scale-up", { timeout: 240_000 }, async () => {
   const described = await reader.type(["kubectl describe kvc store"]);
   for (const pod of ["store-3", "store-4"]) {
     assert.match(described, new RegExp(`MemberAdmitted .*${pod}`));

@@ -48,19 +48,19 @@ function isDegraded(): Promise<true> {
 test("the leader's node is cut off and plugged in again", { timeout: 480_000 }, async (t) => {
   const leader = await store.leader();
   const { members } = await store.status();
-  let [seconds, told] = [0, 0];
+  let [seconds, reported] = [0, 0];
   const outcome = await underLoad(stage(), store, {
     awayFrom: [leader.node],
     act: async (load) => {
       await inflict("cut", leader.node);
       await anotherLeads(leader.pod);
       await load.progresses();
-      told = (await timed(() => isDegraded())).seconds;
+      reported = (await timed(() => isDegraded())).seconds;
       await undo(leader.node);
       seconds = (await timed(() => store.settles(240_000))).seconds;
     },
   });
-  const times = { "told after s": told, "time to ready after its return s": seconds };
+  const times = { "told after s": reported, "time to ready after its return s": seconds };
   stage().measure(t, { ...outcome.stats, ...times });
   assertShortLoss(outcome);
   const ids = (await store.status()).members?.map(({ nodeId }) => nodeId);
@@ -87,10 +87,10 @@ test("a node that never returns: its member is replaced", { timeout: 600_000 }, 
             `${leader.pod} is a new member elsewhere`,
             async () => {
               const { members: now = [] } = await store.status();
-              const told = now.map(({ name, nodeId, role }) => `${name} ${nodeId} ${role}`);
+              const reported = now.map(({ name, nodeId, role }) => `${name} ${nodeId} ${role}`);
               const ids = now.map(({ nodeId }) => nodeId);
               const areVoters = now.length === 3 && now.every(({ role }) => role !== "learner");
-              return (areVoters && !ids.includes(lost)) || new NotYet(told.join(", "));
+              return (areVoters && !ids.includes(lost)) || new NotYet(reported.join(", "));
             },
             { withinMs: 300_000, everyMs: 1_000 },
           ),
@@ -108,7 +108,7 @@ test("a node that never returns: its member is replaced", { timeout: 600_000 }, 
   await store.settles();
 });
 
-test("two of three nodes lost: told truthfully, nothing done, and back by themselves", {
+test("two of three nodes lost: reported truthfully, nothing done, and back by themselves", {
   timeout: 600_000,
 }, async (t) => {
   await store.change({ repair: { replaceAfterSeconds: 30 } });

@@ -30,7 +30,7 @@ function certificateVersions(): Promise<string> {
 test("a recreated StatefulSet doesn't repeat a restart", { timeout: 480_000 }, async () => {
   const beforeRestart = await store.uids();
   await kubectl("rollout", "restart", "statefulset/kv");
-  await store.areMadeAnew(beforeRestart);
+  await store.areRecreated(beforeRestart);
   await store.settles();
   const pods = await store.uids();
   await kubectl("delete", "statefulset/kv", "--cascade=orphan");
@@ -57,7 +57,7 @@ for (const cascade of ["orphan", "background", "foreground"]) {
     const [versions, pods] = [await certificateVersions(), await store.uids()];
     await kubectl("delete", "kvc/kv", `--cascade=${cascade}`);
     await store.create();
-    if (cascade !== "orphan") await store.areMadeAnew(pods);
+    if (cascade !== "orphan") await store.areRecreated(pods);
     const after = await store.settles();
     if (cascade === "orphan") assert.deepEqual(await store.uids(), pods);
     assert.equal(await certificateVersions(), versions);

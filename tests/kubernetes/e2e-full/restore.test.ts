@@ -36,7 +36,7 @@ test("a backup taken under load begins a new cluster of another size", {
     },
     { withinMs: 90_000 },
   );
-  assert.match(rejected, /the file is truncated after \d+ bytes; nothing was changed: correct/);
+  assert.match(rejected, /the file is truncated after \d+ bytes; nothing was changed: fix/);
   assert.deepEqual(await store.pods(), []);
 
   await store.change({ bootstrap: restoreOf("whole.kvsnap") });

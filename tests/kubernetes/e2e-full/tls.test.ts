@@ -52,7 +52,7 @@ async function switchOnAndOff(t: TestContext): Promise<void> {
       act: async () => {
         const pods = await store.uids();
         await store.change({ tls });
-        await store.areMadeAnew(pods);
+        await store.areRecreated(pods);
         await store.settles();
       },
     });

@@ -23,8 +23,8 @@ interface Claim extends KubeItem {
 
 async function diskMiB(pod: string): Promise<number> {
   const flags = ["-n", store.namespace, "exec", pod, "--"];
-  const told = await stage().kube.kubectl([...flags, "df", "-m", "/var/lib/kvcluster"]);
-  return Number(/\s(\d+)\s+\d+\s+\d+\s+\d+%/.exec(told)?.[1]);
+  const reported = await stage().kube.kubectl([...flags, "df", "-m", "/var/lib/kvcluster"]);
+  return Number(/\s(\d+)\s+\d+\s+\d+\s+\d+%/.exec(reported)?.[1]);
 }
 
 test("volumes grow while they are written to", { timeout: 420_000 }, async (t) => {

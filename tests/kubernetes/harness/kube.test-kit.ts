@@ -55,14 +55,16 @@ export interface RunOptions {
 const RUN_MS = 120_000;
 const REQUEST_MS = 30_000;
 
-/** Runs a program to its end, whatever its exit code. A timeout ends it and is told in stderr. */
+/**
+ * Runs a program to its end, whatever its exit code. A timeout ends it and is reported in stderr.
+ */
 export async function run(
   program: string,
   args: readonly string[],
   { input, timeoutMs = RUN_MS, env = process.env, cwd }: RunOptions = {},
 ): Promise<Ran> {
-  const place = cwd === undefined ? {} : { cwd };
-  const child = spawn(program, args, { env, ...place, stdio: ["pipe", "pipe", "pipe"] });
+  const location = cwd === undefined ? {} : { cwd };
+  const child = spawn(program, args, { env, ...location, stdio: ["pipe", "pipe", "pipe"] });
   const output = { stdout: "", stderr: "" };
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     output.stdout += text;

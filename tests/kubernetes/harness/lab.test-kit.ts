@@ -10,7 +10,7 @@ const INSTALL_MS = 60 * 60_000;
 const UP_MS = 10 * 60_000;
 const FAULT_MS = 3 * 60_000;
 const NODES = 3;
-/** A node that a test before switched on again may not have told yet that it is there. */
+/** A node that a test before switched on again may not have reported yet that it is there. */
 const NODES_READY_S = 60;
 
 /** Not read once: it may be chosen while this process runs. */

@@ -21,7 +21,7 @@ const FAILURES_SHOWN_MAX = 30;
 /** Each has one write in flight: a node that vanishes may cost each of them that one. */
 export const WRITERS = 6;
 
-export interface LoadPlace {
+export interface LoadOptions {
   readonly image: string;
   /** Nodes that are about to be lost. */
   readonly awayFrom?: readonly string[];
@@ -42,8 +42,8 @@ export class Load {
   }
 
   /** Starts the pod and waits until its clients are served. */
-  static async start(store: Store, place: LoadPlace): Promise<Load> {
-    const { image, awayFrom = [], isPlanned = false, pods = [] } = place;
+  static async start(store: Store, options: LoadOptions): Promise<Load> {
+    const { image, awayFrom = [], isPlanned = false, pods = [] } = options;
     const name = `load-${randomUUID().slice(0, 6)}`;
     const settings: LoadSettings = {
       service: store.url,

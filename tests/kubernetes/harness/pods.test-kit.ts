@@ -56,7 +56,7 @@ export function tokenVolume(audience: string): object {
   };
 }
 
-export interface ShellPlace {
+export interface ShellOptions {
   readonly namespace: string;
   readonly name: string;
   readonly serviceAccount: string;
@@ -75,14 +75,14 @@ export interface Curled {
 
 /** A pod that waits for what is typed into it. */
 export class Shell {
-  readonly #place: ShellPlace;
+  readonly #options: ShellOptions;
 
-  private constructor(place: ShellPlace) {
-    this.#place = place;
+  private constructor(options: ShellOptions) {
+    this.#options = options;
   }
 
-  static async start(kube: Kube, place: ShellPlace): Promise<Shell> {
-    const { namespace, name, serviceAccount, audience, image, nodeName } = place;
+  static async start(kube: Kube, options: ShellOptions): Promise<Shell> {
+    const { namespace, name, serviceAccount, audience, image, nodeName } = options;
     await kube.apply({
       apiVersion: "v1",
       kind: "Pod",
@@ -105,18 +105,18 @@ export class Shell {
       },
       { withinMs: 90_000 },
     );
-    return new Shell(place);
+    return new Shell(options);
   }
 
   async type(line: string): Promise<Ran> {
-    const { namespace, name } = this.#place;
+    const { namespace, name } = this.#options;
     return await run("kubectl", ["-n", namespace, "exec", name, "--", "sh", "-c", line]);
   }
 
   /** Types a curl line that sends the pod's token; status 0 when there was no response. */
   async curl(options: string, path: string): Promise<Curled> {
     const header = `-H "Authorization: Bearer $(cat ${tokenPath})"`;
-    const url = `${this.#place.url}${path}`;
+    const url = `${this.#options.url}${path}`;
     // A stranger to the store has no CAs to trust, and is still to be rejected.
     const unverified = `$(test -e ${caCerts} || echo --insecure)`;
     const flags = `-sS --max-time 15 -w '\\n%{http_code}' ${unverified}`;
@@ -127,7 +127,7 @@ export class Shell {
     return { status, body: status === 0 ? stderr : stdout.slice(0, Math.max(at, 0)) };
   }
 
-  /** As `curl` of a read, once anything answers: the Service follows ready pods a little later. */
+  /** As `curl` of a read, once anything responds: the Service follows ready pods a little later. */
   async curlResponded(path: string): Promise<Curled> {
     return await becomes(
       `${path} is answered`,

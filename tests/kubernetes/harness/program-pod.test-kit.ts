@@ -1,4 +1,4 @@
-/** A program of these tests that runs beside the store, as a pod, and answers what it is asked. */
+/** A program of these tests that runs beside the store, as a pod, and responds to requests. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describePod, isReady } from "./kube.test-kit.ts";
@@ -11,7 +11,7 @@ const PORT = 7_000;
 const DIRECTORY = "/app/load";
 const root = join(import.meta.dirname, "../../..");
 
-export interface ProgramPlace {
+export interface ProgramOptions {
   readonly name: string;
   /** The node's image: it has Node and the client. */
   readonly image: string;
@@ -34,10 +34,10 @@ export class ProgramPod {
   }
 
   /** Starts it and waits until it is ready; it may not listen yet. */
-  static async start(store: Store, place: ProgramPlace): Promise<ProgramPod> {
+  static async start(store: Store, options: ProgramOptions): Promise<ProgramPod> {
     const { kube, namespace } = store;
-    const { name } = place;
-    await kube.apply(configMap(namespace, place), manifest(store, place));
+    const { name } = options;
+    await kube.apply(configMap(namespace, options), manifest(store, options));
     await becomes(
       `${name} runs`,
       async () => {
@@ -67,7 +67,7 @@ function keyOf(path: string): string {
   return path.replaceAll("/", "__");
 }
 
-function configMap(namespace: string, { name, files }: ProgramPlace): object {
+function configMap(namespace: string, { name, files }: ProgramOptions): object {
   return {
     apiVersion: "v1",
     kind: "ConfigMap",
@@ -78,8 +78,8 @@ function configMap(namespace: string, { name, files }: ProgramPlace): object {
   };
 }
 
-function manifest(store: Store, place: ProgramPlace): object {
-  const { name, image, program, files, env, awayFrom } = place;
+function manifest(store: Store, options: ProgramOptions): object {
+  const { name, image, program, files, env, awayFrom } = options;
   const items = files.map((path) => ({ key: keyOf(path), path }));
   const elsewhere = { key: "kubernetes.io/hostname", operator: "NotIn", values: awayFrom };
   const terms = { nodeSelectorTerms: [{ matchExpressions: [elsewhere] }] };

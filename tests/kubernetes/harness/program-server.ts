@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 
 const port = Number(process.env["PROGRAM_PORT"] ?? "7000");
 
-/** What `response` throws is told with status 500. */
+/** What `response` throws is reported with status 500. */
 export function serveProgram(respond: (path: string) => Promise<object>): void {
   createServer((request, response) => {
     respond(request.url ?? "").then(

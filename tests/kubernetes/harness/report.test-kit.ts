@@ -24,8 +24,8 @@ export interface Writer {
 }
 
 export function measure(writer: Writer, area: string, stats: Measure["stats"]): void {
-  const told = Object.entries(stats).map(([what, value]) => `${what} ${value}`);
-  writer.diagnostic(told.join(", "));
+  const reported = Object.entries(stats).map(([what, value]) => `${what} ${value}`);
+  writer.diagnostic(reported.join(", "));
   mkdirSync(reportDirectory, { recursive: true });
   const line: Measure = { area, scenario: writer.name, stats };
   appendFileSync(measuresFile, `${JSON.stringify(line)}\n`);

@@ -8,7 +8,7 @@ import { type Images, provideImages } from "./images.test-kit.ts";
 import { Kube, type KubeItem } from "./kube.test-kit.ts";
 import { undoAll } from "./lab.test-kit.ts";
 import { Operator } from "./operator.test-kit.ts";
-import { Shell, type ShellPlace } from "./pods.test-kit.ts";
+import { Shell, type ShellOptions } from "./pods.test-kit.ts";
 import { reachKubernetes } from "./provider.test-kit.ts";
 import { keepLogs, type Measure, measure, type Writer } from "./report.test-kit.ts";
 import { API, METRICS_PORT, Store } from "./store.test-kit.ts";
@@ -66,11 +66,11 @@ export class Stage {
   }
 
   /** A pod of an application, with a token for the store. */
-  async startShell(store: Store, name: string, more: Partial<ShellPlace> = {}): Promise<Shell> {
+  async startShell(store: Store, name: string, more: Partial<ShellOptions> = {}): Promise<Shell> {
     const { namespace, audience, url } = store;
     const image = this.images.client;
-    const place = { namespace, name, serviceAccount: "load", audience, image, url, ...more };
-    return await Shell.start(this.kube, place);
+    const options = { namespace, name, serviceAccount: "load", audience, image, url, ...more };
+    return await Shell.start(this.kube, options);
   }
 
   measure(writer: Writer, stats: Measure["stats"]): void {
@@ -142,12 +142,12 @@ async function emptyNamespace(kube: Kube, name: string): Promise<void> {
   const remove = (path: string): Promise<unknown> =>
     kube.send(`${path}?gracePeriodSeconds=1`, { method: "DELETE" });
   await Promise.all(lists.map(remove));
-  const look = async (): Promise<true | NotYet> => {
+  const probe = async (): Promise<true | NotYet> => {
     const found = await Promise.all(lists.map((path) => kube.find<{ items: KubeItem[] }>(path)));
     const left = found.flatMap((list) => list?.items ?? []).map(({ metadata }) => metadata.name);
     return left.length === 0 || new NotYet(left.join(", "));
   };
-  await becomes(`nothing runs in ${name}`, look, { withinMs: 180_000 });
+  await becomes(`nothing runs in ${name}`, probe, { withinMs: 180_000 });
 }
 
 export interface StageOptions {
@@ -170,7 +170,7 @@ export function setStage(area: string, options: StageOptions = {}): () => Stage 
   before(
     async () => {
       opened = await Stage.open(area, options.operatorNamespace);
-      await prepareOrTell(opened, options);
+      await prepareOrReport(opened, options);
       stage = opened;
     },
     { timeout: OPEN_MS },
@@ -187,7 +187,7 @@ export function setStage(area: string, options: StageOptions = {}): () => Stage 
   };
 }
 
-async function prepareOrTell(stage: Stage, options: StageOptions): Promise<void> {
+async function prepareOrReport(stage: Stage, options: StageOptions): Promise<void> {
   const { withOperator = true, prepare = (): Promise<void> => Promise.resolve() } = options;
   // It leaves the KVClusters of whoever else uses this Kubernetes alone.
   const only = ["--set", `watchNamespaces={${stage.namespace}}`];

@@ -114,7 +114,7 @@ export class Store {
     const pods = await this.uids();
     const { generation } = (await this.resource()).metadata;
     await this.change({ podTemplate: { annotations: { "e2e/rolled": `${generation}` } } });
-    await this.areMadeAnew(pods);
+    await this.areRecreated(pods);
     await this.settles();
   }
 
@@ -124,7 +124,7 @@ export class Store {
     const { uid } = (await this.pod(pod)).metadata;
     const force = ["--grace-period=0", "--force", "--wait=false"];
     await this.kube.kubectl(["-n", this.namespace, "delete", "pod", pod, ...force]);
-    await this.isMadeAnew(pod, uid);
+    await this.isRecreated(pod, uid);
     await this.settles();
   }
 
@@ -155,7 +155,7 @@ export class Store {
   }
 
   /** The pod of that name is another than `uid`, and ready. */
-  async isMadeAnew(name: string, uid: string, withinMs: number = SETTLE_MS): Promise<void> {
+  async isRecreated(name: string, uid: string, withinMs: number = SETTLE_MS): Promise<void> {
     await becomes(
       `${name} is a new pod and ready`,
       async () => {
@@ -167,8 +167,8 @@ export class Store {
     );
   }
 
-  /** As `isMadeAnew`, of every pod. @param before what `uids` gave */
-  async areMadeAnew(before: ReadonlyMap<string, string>): Promise<void> {
+  /** As `isRecreated`, of every pod. @param before what `uids` gave */
+  async areRecreated(before: ReadonlyMap<string, string>): Promise<void> {
     await becomes(
       "every pod was made again",
       async () => {
@@ -206,7 +206,7 @@ export class Store {
       if (crowded === null) return;
       const { name, uid } = crowded.metadata;
       await this.kube.kubectl(["-n", this.namespace, "delete", "pod", name]);
-      await this.isMadeAnew(name, uid);
+      await this.isRecreated(name, uid);
       await this.settles();
     }
     assert.equal(await this.#crowdedPod(), null, "two pods share a machine");

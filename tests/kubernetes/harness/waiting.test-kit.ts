@@ -1,4 +1,6 @@
-/** Waiting for a cluster to get somewhere: looks until a deadline, then tells what it saw last. */
+/**
+ * Waiting for a cluster to get somewhere: looks until a deadline, then reports what it saw last.
+ */
 import assert from "node:assert/strict";
 import { pause } from "../../integration/harness/polling.test-kit.ts";
 
@@ -16,15 +18,15 @@ export interface Patience {
   readonly everyMs?: number;
 }
 
-/** @returns what `look` found. What it throws is "not yet" too. */
+/** @returns what `probe` found. What it throws is "not yet" too. */
 export async function becomes<T>(
   what: string,
-  look: () => Promise<T | NotYet>,
+  probe: () => Promise<T | NotYet>,
   { withinMs, everyMs = 500 }: Patience,
 ): Promise<T> {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
-    const seen = await look().catch((error: unknown) => new NotYet(String(error)));
+    const seen = await probe().catch((error: unknown) => new NotYet(String(error)));
     if (!(seen instanceof NotYet)) return seen;
     if (performance.now() > deadlineMs) {
       assert.fail(`not within ${withinMs / 1_000} s: ${what}\nlast seen: ${seen.state}`);
@@ -49,8 +51,8 @@ export async function isEstablished(name: string, read: () => Promise<Definition
     `the definition ${name} is established`,
     async () => {
       const conditions = (await read()).status?.conditions ?? [];
-      const told = conditions.find(({ type }) => type === "Established")?.status;
-      return told === "True" || new NotYet(told ?? "not told");
+      const reported = conditions.find(({ type }) => type === "Established")?.status;
+      return reported === "True" || new NotYet(reported ?? "not told");
     },
     { withinMs: 60_000 },
   );

@@ -24,8 +24,8 @@ function readMeasures(): readonly Measure[] {
 /** One table for each area: a row for each scenario. */
 function section(area: string, measures: readonly Measure[]): string {
   const rows = measures.map(({ scenario, stats }) => {
-    const told = Object.entries(stats).map(([what, value]) => `${what}: ${value}`);
-    return `| ${scenario} | ${told.join("<br>")} |`;
+    const reported = Object.entries(stats).map(([what, value]) => `${what}: ${value}`);
+    return `| ${scenario} | ${reported.join("<br>")} |`;
   });
   return [`## ${area}`, "", "| Scenario | Measured |", "|---|---|", ...rows, ""].join("\n");
 }

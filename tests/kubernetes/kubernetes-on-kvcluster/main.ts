@@ -133,7 +133,7 @@ async function play(stage: Stage): Promise<void> {
   const before = await sample.uids();
   await kube.kubectl(["-n", namespace, "rollout", "restart", "statefulset/store"]);
   const { seconds } = await timed(() => createAll(stage));
-  await sample.areMadeAnew(before);
+  await sample.areRecreated(before);
   await sample.settles();
   const expected = Array.from({ length: OBJECTS }, (_, n) => nameOf(n));
   const isOurs = (name: string): boolean => name.startsWith("object-");

@@ -17,18 +17,18 @@ export class Watched {
   readonly #ended: Promise<void>;
   #last = 0n;
   /** How it ended, other than by `close`. */
-  #fault: unknown = null;
+  #error: unknown = null;
 
   /** @param url of a watch, with where it begins */
   constructor(url: string) {
     this.#ended = this.#follow(url).catch((error: unknown) => {
-      if (!this.#stop.signal.aborted) this.#fault = error;
+      if (!this.#stop.signal.aborted) this.#error = error;
     });
   }
 
   /** Names of all objects that were made, in the order in which it was told of them. */
   get names(): readonly string[] {
-    if (this.#fault !== null) throw this.#fault;
+    if (this.#error !== null) throw this.#error;
     return this.#names;
   }
 

@@ -61,7 +61,7 @@ test("a pod that a quota rejects makes the cluster Degraded after a minute", asy
   );
   world.kubernetes.areEventsDropped = true;
   await stage.pass();
-  const untold = "pod demo-2 does not exist, and no Event of the StatefulSet tells why";
+  const untold = "pod demo-2 does not exist, and the StatefulSet has no Event with the reason";
   assert.equal(degradedOf(stage)?.message, untold);
   world.kubernetes.podsMax = 3;
   await stage.settle("the quota was raised");

@@ -81,7 +81,7 @@ const situations: Readonly<Record<string, Situation>> = {
   },
   "a program that crashes": { about: "CrashLoopBackOff", happens: image("broken:1") },
   "an image that doesn't respond": { about: "does not respond", happens: image("mute:1") },
-  "a rolling update that stops": { about: "the roll stops", happens: image("huge:1") },
+  "a rolling update that stops": { about: "the rolling update stopped", happens: image("huge:1") },
   "a scale-up that finds no room": {
     about: "nodes are voters; pod",
     happens: (world) => {
@@ -96,7 +96,7 @@ const situations: Readonly<Record<string, Situation>> = {
     happens: deleteClaim,
   },
   "a scale-down that would leave deleted claims": {
-    about: "too much data would go with pods",
+    about: "too few voters would have durable data",
     spec: { repair: { ...repair, enabled: false } },
     happens: (world) => {
       deleteClaim(world);
@@ -104,7 +104,7 @@ const situations: Readonly<Record<string, Situation>> = {
     },
   },
   "a deleted peer Secret": {
-    about: "by which the nodes know each other",
+    about: "which authenticates the nodes",
     happens: ({ secrets }) => void secrets.delete("demo-peer"),
   },
   "a Secret of somebody else": {
@@ -138,7 +138,7 @@ const situations: Readonly<Record<string, Situation>> = {
   "a StatefulSet that would be invalid": {
     about: "Could not recreate the StatefulSet",
     happens: (world) => {
-      world.templateFault = "spec.template: Invalid value";
+      world.templateError = "spec.template: Invalid value";
       grow(world);
     },
   },

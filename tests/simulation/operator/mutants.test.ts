@@ -1,4 +1,4 @@
-/** That these tests can fail: planners with a fault are caught by them. */
+/** That these tests can fail: planners with a bug are caught by them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Action, type Observed, plan } from "../../../operator/src/model/index.ts";

@@ -22,7 +22,7 @@ for (const unmanagedObject of ["Secret/demo-auth", "PersistentVolumeClaim/data-d
     assert.ok(degradedIn(stage).startsWith(reported), degradedIn(stage));
     world.unmanaged.delete(unmanagedObject);
     await stage.settle("the name is free");
-    assert.equal(degradedIn(stage), "False AsExpected: nothing is wrong");
+    assert.equal(degradedIn(stage), "False AsExpected: no problems found");
   });
 }
 
@@ -39,5 +39,5 @@ test("a store goes on while somebody else's claim has the name that a new node n
   assert.equal(world.view().statefulSet?.image, "kv:2", "other changes don't wait");
   world.editSpec({ replicas: 3 });
   await stage.settle("back to three");
-  assert.equal(degradedIn(stage), "False AsExpected: nothing is wrong");
+  assert.equal(degradedIn(stage), "False AsExpected: no problems found");
 });

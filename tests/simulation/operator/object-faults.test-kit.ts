@@ -30,11 +30,11 @@ const forbid: Fault = (world, random) => {
 
 const allow: Fault = (world) => {
   world.forbid = () => null;
-  world.replacementFault = null;
+  world.replacementError = null;
 };
 
 const forbidReplacement: Fault = (world) => {
-  world.replacementFault = "exceeded quota: count/statefulsets.apps=1";
+  world.replacementError = "exceeded quota: count/statefulsets.apps=1";
 };
 
 const installWebhook: Fault = (world) => mutate(world);

@@ -56,7 +56,7 @@ for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1
 test("a StatefulSet that may not be made again is still scaled and rolled", async () => {
   const stage = await installed();
   const { world } = stage;
-  world.replacementFault = "exceeded quota: count/statefulsets.apps=1";
+  world.replacementError = "exceeded quota: count/statefulsets.apps=1";
   growVolumes(stage);
   world.editSpec({ image: "kv:2", replicas: 5 });
   await passes(stage, 100);
@@ -66,7 +66,7 @@ test("a StatefulSet that may not be made again is still scaled and rolled", asyn
   );
   const degraded = world.cluster.status?.conditions?.find(({ type }) => type === "Degraded");
   assert.match(degraded?.message ?? "", /Could not recreate the StatefulSet .*exceeded quota/);
-  world.replacementFault = null;
+  world.replacementError = null;
   await stage.settle("the quota is raised");
 });
 

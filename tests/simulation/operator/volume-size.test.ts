@@ -34,7 +34,7 @@ test("a StatefulSet stays until the API server accepts the one with larger volum
   const stage = await installed();
   const { world } = stage;
   const { kubernetes } = world;
-  world.templateFault = "spec.template.spec.affinity: Required value: topologyKey";
+  world.templateError = "spec.template.spec.affinity: Required value: topologyKey";
   world.editSpec(sized("2Gi"));
   await passes(stage);
   assert.match(degradedIn(stage), /Could not recreate the StatefulSet \(invalid\): .*topologyKey/);
@@ -43,7 +43,7 @@ test("a StatefulSet stays until the API server accepts the one with larger volum
   kubernetes.removePod(drained);
   await passes(stage);
   assert.equal(kubernetes.pods.length, 3, "the pod came back");
-  world.templateFault = null;
+  world.templateError = null;
   await stage.settle("the template is corrected");
   assert.deepEqual(requestsIn(stage), ["2Gi", "2Gi", "2Gi"]);
 });
@@ -68,7 +68,7 @@ test("a size that the storage class rejects can be taken back", async () => {
   assert.match(degradedIn(stage), /Could not grow claim data-demo-0 to 2Gi \(forbidden\)/);
   world.editSpec(sized("1Gi"));
   await stage.settle("the former size");
-  assert.equal(degradedIn(stage), "AsExpected: nothing is wrong");
+  assert.equal(degradedIn(stage), "AsExpected: no problems found");
 });
 
 test("a mistyped size can be corrected until the volumes have grown", async () => {

@@ -1,6 +1,6 @@
 /**
- * Since when this process has seen that pods of a cluster don't exist. The StatefulSet controller
- * drops Events when it has written many, so that none may tell that a pod is rejected.
+ * Remembers when this process first saw that a pod is missing. The StatefulSet controller drops
+ * Events when it has written many, so a rejected pod may have none.
  */
 
 import type { ObjectKey } from "../client/objects.ts";

@@ -78,7 +78,7 @@ function child(name: string, cluster = "store"): object {
 
 type Items = Partial<Record<keyof typeof PLURALS, readonly object[]>>;
 
-/** Answers every first list and the discovery; watches stay open. */
+/** Responds to every first list and the discovery; watches stay open. */
 async function fill({ server }: Bench, items: Items = {}): Promise<void> {
   for (const [plural, root] of Object.entries(PLURALS)) {
     const list = await server.next(listAt(`${root}/${plural}`));
@@ -89,7 +89,7 @@ async function fill({ server }: Bench, items: Items = {}): Promise<void> {
   (await server.next(listAt(DISCOVERY))).reject(404, "NotFound");
 }
 
-/** Resolves when `isTrue`; each look lets what has arrived be handled. */
+/** Resolves when `isTrue`; each check lets what has arrived be handled. */
 async function until(isTrue: () => boolean): Promise<void> {
   while (!isTrue()) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -253,7 +253,7 @@ test("prometheus-operator's kinds are noticed when they appear and when they go"
   assert.deepEqual(bench.caches.childrenOf(KEY), []);
 });
 
-test("when the API server does not tell what it serves, all stays as it was", async (t) => {
+test("when the API server does not report what it serves, all stays as it was", async (t) => {
   const bench = await start(t);
   await fill(bench);
   await bench.clock.timer(60_000);

@@ -1,6 +1,6 @@
 /**
- * Everything that the operator watches, and whose key a change means. Nothing may be reconciled
- * before `hasSynced`; `isFresh` is for readiness.
+ * The watch caches, and the mapping from a changed object to its KVCluster. Nothing may be
+ * reconciled before `hasSynced`. `isFresh` is for the readiness probe.
  */
 import {
   type Capabilities,
@@ -45,6 +45,7 @@ const CHILDREN: readonly Resource[] = [
   resources.serviceAccount,
 ];
 
+/** The watch caches of all kinds that the operator reads. Start them with `run`. */
 export class Caches {
   readonly #options: CachesOptions;
   readonly #clusters: ResourceCache;
@@ -67,7 +68,7 @@ export class Caches {
       isChange: isMoreThanStatus,
       ...(hooks === undefined ? {} : { hooks }),
     });
-    // Their status is news, too: the next step of a recovery follows from it.
+    // Status changes count too: the next step of a recovery depends on them.
     this.#restores = new ResourceCache({
       ...{ connection, clock, random, namespaces: watchNamespaces },
       resource: resources.kvRestore,

@@ -14,7 +14,7 @@ export interface MonitoringKindsOptions {
   readonly connection: KubeConnection;
   readonly clock: KubeClock;
   readonly createCache: (resource: Resource, onSynced: () => void) => ResourceCache;
-  /** A kind can be used now, or no longer: every cluster has to be looked at. */
+  /** A kind has appeared or disappeared, so every cluster has to be reconciled. */
   readonly onChange: () => void;
   readonly onFailure?: (error: KubeError) => void;
 }
@@ -36,7 +36,7 @@ export class MonitoringKinds {
     this.#options = options;
   }
 
-  /** Whether the API server has told yet what it serves. */
+  /** Whether API discovery has succeeded yet. */
   get wasAsked(): boolean {
     return this.#wasAsked;
   }

@@ -5,6 +5,7 @@
 import { childKey, type KubeObject, type Mutation, mutationOf } from "../../model/index.ts";
 import type { ObjectKey } from "../client/objects.ts";
 
+/** How webhooks changed the objects that this process applied, by cluster. */
 export class MutationMemory {
   /** By cluster, then by `KIND/NAME`: at most one for each of its children. */
   readonly #byCluster = new Map<string, ReadonlyMap<string, Mutation>>();

@@ -6,22 +6,19 @@ import type { LiveObject } from "../client/decode-json.ts";
 import type { ObjectKey } from "../client/objects.ts";
 
 /**
- * Told after the store has changed, with the object as it is and as it was (its labels may name
- * another owner). Must only note the key: it runs inside the reflector.
+ * Called after a change, with the new and the previous object, whose labels may name another owner.
+ * It runs inside the reflector, so it must only enqueue the key.
  */
 export type OnChange = (object: LiveObject) => void;
 
-/** Whether a version of an object is to be told of after the one before it. */
+/** Whether a new version of an object counts as a change. */
 export type IsChange = (object: LiveObject, before: LiveObject) => boolean;
 
 const isNewVersion: IsChange = ({ metadata }, before) =>
   metadata.uid !== before.metadata.uid ||
   metadata.resourceVersion !== before.metadata.resourceVersion;
 
-/**
- * All but a change of the status. Of a resource whose status nobody but us writes, it would only
- * say what we know.
- */
+/** Ignores status changes, for resources whose status only the operator writes. */
 export const isMoreThanStatus: IsChange = (object, before) => {
   const reported = ({ metadata }: LiveObject): string => {
     const { uid, generation, deletionTimestamp, labels = {}, annotations = {} } = metadata;

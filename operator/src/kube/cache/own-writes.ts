@@ -1,6 +1,6 @@
 /**
- * Our own status writes that the watch has not brought back yet. Without it, the pass after a write
- * would work from what was before it, and be told so by a conflict.
+ * The operator's status writes that the watch hasn't delivered yet. Without them, the next pass
+ * would start from the old status and fail with a conflict.
  */
 import type { LiveObject } from "../client/decode-json.ts";
 import type { ObjectKey } from "../client/objects.ts";

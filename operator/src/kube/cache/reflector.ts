@@ -1,8 +1,8 @@
 /**
- * Keeps an ObjectStore equal to what the API server has of one kind: lists, watches, begins again,
- * for as long as its signal lives and whatever happens. One sequential loop, so that nothing of an
- * earlier watch can arrive after a later list. Our own, because the library's informer dies of the
- * first error that is not 410.
+ * Keeps an ObjectStore in sync with the API server, like client-go's Reflector: it lists, watches
+ * and retries until its signal aborts. One sequential loop, so no event of an earlier watch arrives
+ * after a later list. The client library's informer isn't used, because it stops at the first error
+ * other than 410.
  */
 
 import type { KubeConnection } from "../client/connection.ts";
@@ -14,10 +14,10 @@ import { type WatchEvent, watchEvents } from "../client/watch-events.ts";
 import { Deadline, type KubeClock, pause } from "../clock.ts";
 import type { ObjectStore } from "./object-store.ts";
 
-/** Why everything was listed: at the start, the version was gone, or as a net. */
+/** Why the reflector listed: at startup, after a 410, or as a periodic resync. */
 export type RelistReason = "start" | "gone" | "periodic";
 
-/** What a reflector tells of itself, for metrics and logs. */
+/** Callbacks for metrics and logs. */
 export interface ReflectorHooks {
   readonly onListed?: (kind: string, reason: RelistReason, objects: number) => void;
   readonly onWatch?: (kind: string, isOpen: boolean) => void;
@@ -43,7 +43,7 @@ const WATCH_SECONDS_MAX = 300;
 const RELIST_MS = 600_000;
 /** Bookmarks come each minute; after two and a half without a sign the connection is dead. */
 const INACTIVITY_MS = 150_000;
-/** A server that closes faster than this without a word is not well. */
+/** A watch that ends sooner than this without an event counts as failed. */
 const WATCH_MS_MIN = 1000;
 
 export class Reflector {
@@ -142,7 +142,7 @@ export class Reflector {
       life.release();
     }
     if (count === 0 && clock.monotonic() - startedAt < WATCH_MS_MIN) {
-      throw new KubeError("unavailable", `the watch of ${this.#kind} was closed at once`);
+      throw new KubeError("unavailable", `the watch of ${this.#kind} was closed immediately`);
     }
     this.#failures = 0;
   }
@@ -182,7 +182,7 @@ export class Reflector {
       this.#version = null;
       this.#reason = this.#hasSynced ? "gone" : "start";
     }
-    // The first 410 is everyday life; one after another is not.
+    // One 410 is normal. Repeated ones are not.
     const isRoutine = isKubeError(error, "gone") && this.#failures === 0;
     const askedMs = Math.min(BACKOFF_MAX_MS, error.retryAfterMs ?? 0);
     const retryMs = isRoutine ? 0 : Math.max(askedMs, this.#backoff());

@@ -85,7 +85,7 @@ test("each rejection of the API server has its stable code", async (t) => {
     assert.deepEqual([error.code, error.status], [code, status]);
     assert.match(
       error.message,
-      new RegExp(`^POST /api/v1/things answered ${status} ${reason}: said`),
+      new RegExp(`^POST /api/v1/things returned ${status} ${reason}: said`),
     );
   }
 });

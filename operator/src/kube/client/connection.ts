@@ -40,7 +40,7 @@ export interface ConnectionOptions {
   readonly onResponse?: (response: KubeResponse) => void;
 }
 
-/** For metrics: a request that was answered, or was given up. */
+/** For metrics: a request that completed or failed. */
 export interface KubeResponse {
   readonly method: string;
   /** Plural of what was asked for: `pods`; the path of what is no resource. */
@@ -64,6 +64,7 @@ interface Shared {
   readonly signal?: AbortSignal;
 }
 
+/** Sends requests to the API server, with time limits and retries. Throws `KubeError`. */
 export class KubeConnection {
   readonly #http = new IsomorphicFetchHttpLibrary();
   readonly #credentials: Credentials;
@@ -87,11 +88,11 @@ export class KubeConnection {
   /** The decoded body of a 2xx response. @throws KubeError */
   async request(wanted: KubeRequest): Promise<unknown> {
     const request = this.#limited(wanted);
-    const text = await this.#repeat(request, () => this.#once(request));
+    const text = await this.#repeat(request, () => this.#attempt(request));
     try {
       return text === "" ? null : JSON.parse(text);
     } catch (cause) {
-      throw new KubeError("malformed", `${asked(request)} answered no JSON`, { cause });
+      throw new KubeError("malformed", `${asked(request)} returned invalid JSON`, { cause });
     }
   }
 
@@ -105,7 +106,7 @@ export class KubeConnection {
     try {
       const response = await this.#send(request, deadline);
       const body = response.body.stream();
-      if (body === null) throw new KubeError("malformed", `${asked(request)} answered no body`);
+      if (body === null) throw new KubeError("malformed", `${asked(request)} returned no body`);
       deadline.stopTimer();
       return this.#chunks(request, body, deadline);
     } catch (error) {
@@ -135,11 +136,11 @@ export class KubeConnection {
     }
   }
 
-  async #repeat(request: KubeRequest, once: () => Promise<string>): Promise<string> {
+  async #repeat(request: KubeRequest, attempt: () => Promise<string>): Promise<string> {
     const retriesMax = request.retriesMax ?? RETRIES_MAX;
     for (let retries = 0; ; retries++) {
       try {
-        return await once();
+        return await attempt();
       } catch (error) {
         const delayMs = this.#retryDelay(request, error, retries);
         if (retries >= retriesMax || delayMs === null) throw error;
@@ -152,7 +153,7 @@ export class KubeConnection {
   /** ms to wait before another attempt; null when one might do harm or be in vain. */
   #retryDelay(request: KubeRequest, error: unknown, retries: number): number | null {
     if (request.signal?.aborted === true || !(error instanceof KubeError)) return null;
-    // Proof may have been rotated since: once more with what is there now.
+    // The credentials may have been rotated, so retry once with the current ones.
     if (error.code === "unauthorized" && error.status === 401) return retries === 0 ? 0 : null;
     const mayRepeat =
       error.code === "tooManyRequests" ||
@@ -164,7 +165,7 @@ export class KubeConnection {
     return RETRY_BASE_MS * 2 ** retries * (0.5 + this.#options.random());
   }
 
-  async #once(request: KubeRequest): Promise<string> {
+  async #attempt(request: KubeRequest): Promise<string> {
     const deadline = this.#deadline(request);
     try {
       const response = await this.#send(request, deadline);
@@ -212,7 +213,7 @@ export class KubeConnection {
 
   #failure(request: KubeRequest, error: unknown, deadline: Deadline): KubeError {
     if (request.signal?.aborted === true) {
-      return new KubeError("aborted", `${asked(request)} was given up`, { cause: error });
+      return new KubeError("aborted", `${asked(request)} was aborted`, { cause: error });
     }
     if (deadline.isExpired) {
       this.#credentials.forget();
@@ -234,7 +235,8 @@ function contextOf(server: string, request: KubeRequest): RequestContext {
   for (const [name, value] of Object.entries(request.query ?? {})) {
     context.setQueryParam(name, value);
   }
-  // The key set of the token issuer is served under its own media type only, or answered with 406.
+  // The key set of the token issuer is served under its own media type only, and otherwise returns
+  // 406.
   context.setHeaderParam("Accept", "application/json, application/jwk-set+json");
   context.setHeaderParam("User-Agent", USER_AGENT);
   if (request.body !== undefined) {

@@ -33,8 +33,8 @@ export function loadKubeConfig(env: Readonly<Record<string, string | undefined>>
     throw new KubeError("invalid", `cannot read KUBECONFIG ${file}`, { cause });
   }
   if (config.getCurrentCluster() === null) {
-    const what = file === "" ? "neither KUBECONFIG nor a service account is there" : `in ${file}`;
-    throw new KubeError("invalid", `no Kubernetes cluster to speak to: ${what}`);
+    const what = file === "" ? "found neither KUBECONFIG nor a service account" : `in ${file}`;
+    throw new KubeError("invalid", `no Kubernetes cluster is configured: ${what}`);
   }
   return config;
 }
@@ -53,7 +53,7 @@ export class Credentials {
     this.server = (config.getCurrentCluster()?.server ?? "").replace(/\/+$/, "");
   }
 
-  /** Puts our proof and the connection pool into a request. */
+  /** Puts the credentials and the connection pool into a request. */
   async applyTo(context: RequestContext): Promise<void> {
     const { headers, dispatcher } = await this.#current();
     for (const [name, value] of Object.entries(headers)) context.setHeaderParam(name, value);
@@ -95,7 +95,7 @@ export class Credentials {
 
 /**
  * One TCP connection for each request in flight. Over HTTP/2 all watches would hang on one: when
- * that is cut, all are deaf, and every new request joins them.
+ * that is cut, all go silent, and every new request joins them.
  */
 function http1(dispatcher: Dispatcher | undefined): Dispatcher | undefined {
   return dispatcher?.compose((dispatch) => (options, handler) => {

@@ -1,6 +1,6 @@
 /**
- * Turns JSON of the wire into our types: small questions that response null when the value is not
- * of the kind asked for, and the decoders of whole objects, which throw.
+ * Decodes the API server's JSON. Field accessors return null for a value of another type. Decoders
+ * of whole objects throw.
  */
 import type { KubeObject, OwnerReference } from "../../model/index.ts";
 
@@ -57,7 +57,7 @@ export interface LiveObject extends KubeObject {
 
 /**
  * An object of a list, a watch or a GET, frozen through and through. `managedFields` is left out:
- * nobody reads it here, and it is half of the memory.
+ * the operator doesn't read it, and it is half of the memory.
  * @param type fills in what the items of a list do not carry
  * @throws TypeError when it has no name, namespace, uid or resourceVersion
  */

@@ -1,6 +1,6 @@
 /**
- * The one error of this directory: what was asked of the API server, what it said, and a stable
- * code to act on. Owns the translation of HTTP responses (metav1.Status) into codes.
+ * The error of a request to the API server, with a stable code. Maps HTTP responses (metav1.Status)
+ * to codes.
  */
 import type { KubeErrorCode } from "../../reconcile/index.ts";
 import { isRecord, numberOf, recordOf, recordsOf, textOf } from "./decode-json.ts";
@@ -12,6 +12,7 @@ export interface KubeErrorDetails extends ErrorOptions {
   readonly retryAfterMs?: number | null;
 }
 
+/** A failed request to the API server. Callers act on `code`. */
 export class KubeError extends Error {
   override readonly name: string = "KubeError";
   readonly code: KubeErrorCode;
@@ -75,7 +76,7 @@ const MESSAGE_CHARACTERS_MAX = 1000;
  */
 const UNTYPED_APPLY = "failed to create typed patch object";
 
-/** A pod that two budgets select is evicted by nobody, whatever comes (1.37: 500). */
+/** A pod that two budgets select can never be evicted (Kubernetes 1.37 returns 500). */
 const MANY_BUDGETS = "This pod has more than one PodDisruptionBudget";
 
 /** The error that a response other than 2xx stands for. */
@@ -92,7 +93,7 @@ export function errorOfResponse(response: FailedResponse): KubeError {
   const plain = byReason.get(reason) ?? byStatus.get(status) ?? codeOfClass(status);
   const known = budget === null ? plain : "disruptionBudget";
   const code = isRejected ? "invalid" : known;
-  return new KubeError(code, `${asked} answered ${status} ${reason}${reported}`, {
+  return new KubeError(code, `${asked} returned ${status} ${reason}${reported}`, {
     status,
     retryAfterMs: retryAfterMs(response.retryAfter, said),
   });
@@ -128,7 +129,7 @@ function parseStatus(body: string): Readonly<Record<string, unknown>> {
     const reported: unknown = JSON.parse(body);
     return isRecord(reported) ? reported : {};
   } catch {
-    // Not from the API server's own handlers: a proxy's page, or nothing. The text itself is told.
+    // Not from the API server's own handlers: a proxy's page, or nothing. Report the text itself.
     return {};
   }
 }

@@ -90,7 +90,7 @@ export async function createObject(
 
 /**
  * Asks the API server whether it would create the object, webhooks included. Nothing is stored. An
- * object of that name is no obstacle: it is looked for last. @throws KubeError invalid, forbidden
+ * object of that name is no obstacle: that is checked last. @throws KubeError invalid, forbidden
  */
 export async function validateObject(
   connection: KubeConnection,
@@ -191,10 +191,10 @@ export async function evictPod(
 
 function decode(resource: Resource, response: unknown): LiveObject {
   try {
-    if (!isRecord(response)) throw new TypeError("the response is no object");
+    if (!isRecord(response)) throw new TypeError("the response is not an object");
     return decodeObject(response, resource);
   } catch (cause) {
-    throw new KubeError("malformed", `a response about a ${resource.kind} makes no sense`, {
+    throw new KubeError("malformed", `malformed ${resource.kind} in a response`, {
       cause,
     });
   }

@@ -70,7 +70,7 @@ export function decodeItem(scope: ListScope, item: unknown): LiveObject {
   try {
     return decodeObject(item, scope.resource);
   } catch (cause) {
-    const what = `a ${scope.resource.kind} that was listed or watched makes no sense`;
+    const what = `malformed ${scope.resource.kind} in a list or watch`;
     throw new KubeError("malformed", what, { cause });
   }
 }

@@ -86,7 +86,7 @@ export function pathOf(resource: Resource, instance: Instance): string {
   ].join("/");
 }
 
-/** The plural in a path that `pathOf` made; another path is told as it is. */
+/** The plural in a path that `pathOf` made; another path is returned unchanged. */
 export function resourceIn(path: string): string {
   const [, plural] =
     /^\/apis?(?:\/[^/]+){1,2}?\/(?:namespaces\/[^/]+\/)?([a-z]+)(?:\/|$)/.exec(path) ?? [];

@@ -33,6 +33,6 @@ function parse(line: string): WatchEvent {
     return { type: textOf(at(event, "type")) ?? "", object: at(event, "object") };
   } catch {
     // The line itself may be huge; what matters is that the watch must be opened again.
-    throw new KubeError("malformed", `a watch sent ${line.length} characters that are no JSON`);
+    throw new KubeError("malformed", `a watch sent ${line.length} characters of invalid JSON`);
   }
 }

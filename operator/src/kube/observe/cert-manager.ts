@@ -1,6 +1,6 @@
 /**
- * The Certificate of a KVCluster that uses cert-manager. Read at each look, so that nobody else
- * needs the kind or the right to read it.
+ * Reads the Certificate of a KVCluster that uses cert-manager. It isn't cached, so other
+ * installations need neither the CRD nor the permission.
  */
 import {
   CLUSTER_LABEL,

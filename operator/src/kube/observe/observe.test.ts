@@ -119,7 +119,7 @@ test("a pod that has just been made has neither address nor readiness", () => {
   assert.equal(pod?.readySince, Date.parse("2026-01-01T00:00:00Z"));
 });
 
-test("a pod that is being deleted tells until when its grace lasts", () => {
+test("a pod that is being deleted reports until when its grace lasts", () => {
   const pod = podWith(runningStatus, { deletionTimestamp: "2026-01-01T01:00:00Z" });
   assert.equal(pod?.deletingUntil, Date.parse("2026-01-01T01:00:00Z"));
 });

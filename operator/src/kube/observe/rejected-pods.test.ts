@@ -37,7 +37,7 @@ function event(pod: string, error: string | null, [first, last]: readonly [numbe
   };
 }
 
-/** No Event tells since when: this process has seen it missing for so long. */
+/** No Event reports since when: this process has seen it missing for so long. */
 function untold(seenMs: number): RejectedPod {
   return { name: "store-1", why: null, since: seenMs };
 }

@@ -1,6 +1,6 @@
 /**
- * Why pods of a StatefulSet don't exist: quotas, pod security and limit ranges reject them, and
- * only Events of the StatefulSet tell. Read when a pod is missing, and for people only.
+ * Why pods of a StatefulSet don't exist. Only its Events show that a quota, pod security or a limit
+ * range rejects them. The reason is read when a pod is missing, and is used only in messages.
  */
 import type { RejectedPod } from "../../model/index.ts";
 import type { AbsenceMemory } from "../cache/absence-memory.ts";

@@ -24,7 +24,7 @@ function ended(message: string, exitCode = 1): object {
   };
 }
 
-test("the program's result is read from its termination message", () => {
+test("the tool's result is read from its termination message", () => {
   const result = { identity: { clusterId: "abc" }, keys: 7, revision: 9 };
   assert.deepEqual(outcomeOf({ phase: "Succeeded", ...ended(JSON.stringify(result)) }), {
     ...{ type: "restored", clusterId: "abc", keys: 7, revision: 9 },
@@ -36,7 +36,7 @@ test("the program's result is read from its termination message", () => {
   assert.equal(outcomeOf({ phase: "Succeeded", ...ended("{") })?.type, "failed");
 });
 
-test("a failure has the program's reason, or the kubelet's when that ended it", () => {
+test("a failure has the tool's reason, or the kubelet's when that ended it", () => {
   const cutOff = "the file is truncated after 5 bytes\n";
   assert.deepEqual(outcomeOf({ phase: "Failed", ...ended(cutOff) }), {
     ...{ type: "failed", why: "the file is truncated after 5 bytes" },

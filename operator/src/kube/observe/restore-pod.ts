@@ -1,4 +1,4 @@
-/** The pods that run `snapshot-tool`, as `plan` sees them, with what the program reported. */
+/** The pods that run `snapshot-tool`, as `plan` sees them, with the results that it reported. */
 import {
   INTENT_ANNOTATION,
   type KVCluster,
@@ -74,14 +74,14 @@ function outcomeOf<Result>(
   const message = textOf(at(ended, "message"))?.trim() ?? "";
   if (phase === "Succeeded") return decode(message);
   const problem = problemOf(status);
-  // An injected sidecar, such as a service mesh's proxy, keeps the pod running after the program.
+  // An injected sidecar, such as a service mesh's proxy, keeps the pod running after the tool.
   if (phase !== "Failed" && ended === undefined) return { type: "running", problem };
   const isDisrupted = recordsOf(at(status, "conditions")).some(
     (condition) => condition["type"] === "DisruptionTarget" && condition["status"] === "True",
   );
   if (isDisrupted) return { type: "disrupted" };
   if (at(ended, "exitCode") === 0) return decode(message);
-  // The kubelet's reason, such as DeadlineExceeded, explains more than what the program said last.
+  // The kubelet's reason, such as DeadlineExceeded, explains more than the tool's last output.
   const why = textOf(at(status, "reason")) || message === "" ? problem : message;
   return { type: "failed", why: (why ?? "it failed").slice(0, MESSAGE_CHARACTERS_MAX) };
 }

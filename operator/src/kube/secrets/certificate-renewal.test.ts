@@ -261,7 +261,7 @@ test("a Secret of others stays as it is", async (t) => {
   secrets.all.set("store-certificate", { metadata, data: { "tls.crt": "eA==" } });
   await assert.rejects(renewCertificates(secrets.connection, cluster, Date.now()), {
     code: "invalid",
-    message: "Secret/store-certificate is somebody else's",
+    message: "Secret/store-certificate lacks our label",
   });
   const { unmanaged } = await readCertificates(secrets.connection, cluster);
   assert.deepEqual(unmanaged, ["Secret/store-certificate"]);
@@ -286,7 +286,7 @@ test("a certificate of the user's own is checked before nodes get it", async () 
   const unsigned = "tls.crt isn't signed by a CA in ca.crt";
   assert.equal(errorOf({ "ca.crt": other.cert }), unsigned);
   assert.equal(errorOf({ "ca.crt": other.cert + ca.cert }), null);
-  assert.equal(errorOf({ "tls.crt": "none" }), "tls.crt is no certificate in PEM");
+  assert.equal(errorOf({ "tls.crt": "none" }), "tls.crt is not a PEM certificate");
   assert.equal(errorOf({ "tls.key": narrow.key }), "tls.key isn't the key of tls.crt");
   assert.equal(
     errorOf({ "tls.crt": narrow.cert, "tls.key": narrow.key }),

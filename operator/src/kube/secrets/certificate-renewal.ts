@@ -50,7 +50,7 @@ export async function renewCertificates(
   const secrets = await readOwnSecrets(connection, cluster);
   const [unmanagedObject] = unmanagedAmong(cluster, secrets);
   if (unmanagedObject !== undefined)
-    throw new KubeError("invalid", `${unmanagedObject} is somebody else's`);
+    throw new KubeError("invalid", `${unmanagedObject} lacks our label`);
   const renewal = planRenewal(factsOf(cluster, secrets), renewalWants(cluster, now));
   if (renewal === null) return;
   const known = caCertsIn(secrets);

@@ -122,7 +122,7 @@ export function caCertsIn(secrets: OwnSecrets): readonly Ca[] {
 
 function isNamed(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
-  // OpenSSL finds no host for a name such as *.internal, and doesn't look for URIs.
+  // OpenSSL finds no host for a name such as *.internal, and doesn't check URIs.
   const name = host.includes("://") ? `URI:${host}` : `DNS:${host}`;
   if (certificate.subjectAltName?.split(", ").includes(name)) return true;
   return certificate.checkHost(host.replace("*", "any")) !== undefined;
@@ -288,7 +288,7 @@ export function validateCertificate(secret: LiveObject, cluster: KVCluster): str
   const missing = ["tls.key", "ca.crt"].find((key) => textIn(secret, key) === "");
   if (missing !== undefined) return `it has no key ${missing}`;
   const [certificate, ...sent] = certificatesIn(textIn(secret, "tls.crt"));
-  if (certificate === undefined) return "tls.crt is no certificate in PEM";
+  if (certificate === undefined) return "tls.crt is not a PEM certificate";
   if (!isKeyOf(certificate, textIn(secret, "tls.key"))) return "tls.key isn't the key of tls.crt";
   const caCerts = textIn(secret, "ca.crt");
   if (!areCaCerts(caCerts)) return "ca.crt must have certificates in PEM and nothing else";

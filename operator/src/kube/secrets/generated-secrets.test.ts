@@ -69,7 +69,7 @@ test("bytes are read as the node reads the file: without one line end", () => {
   assert.equal(secretBytes(withKey("k", "x"), "other"), null);
 });
 
-test("secrets that are missing or too short are faults that do not quote them", () => {
+test("secrets that are missing or too short are errors that do not quote them", () => {
   assert.equal(errorOf(withKey("other", "x"), "jwt-secret"), "it has no key jwt-secret");
   const error = errorOf(withKey("jwt-secret", "hunter2"), "jwt-secret");
   assert.equal(error, "jwt-secret has 7 bytes, at least 32 are needed");
@@ -86,7 +86,7 @@ test("a peer secret may have the new and the old secret, each on its line", () =
   assert.equal(error(`\x01${secret}\nshort`), null, "random bytes are one secret");
 });
 
-test("key rings that the node would reject are faults that do not quote them", () => {
+test("key rings that the node would reject are errors that do not quote them", () => {
   const key = Buffer.alloc(32, "K").toString("base64");
   const ring = { version: 1, id: "ring", active: "k1", keys: { k1: key } };
   const error = (text: string): string | null =>

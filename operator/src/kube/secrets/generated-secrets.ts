@@ -1,7 +1,4 @@
-/**
- * The contents of Secrets that the operator makes, once and never again, and what can be said about
- * a Secret without telling what is in it. Contents appear in no error and no log.
- */
+/** Generates and validates the contents of Secrets. Contents never appear in an error or a log. */
 import { randomBytes } from "node:crypto";
 import {
   type CreateSecretAction,

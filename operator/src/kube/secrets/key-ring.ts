@@ -77,7 +77,7 @@ function parseRing(text: string): Readonly<Record<string, unknown>> | null {
     const ring: unknown = document.toJS({ maxAliasCount: 0 });
     return isRecord(ring) ? ring : null;
   } catch {
-    // An alias; the cause would quote the Secret, and the caller tells that it cannot be used.
+    // An alias; the cause would quote the Secret, and the caller reports that it cannot be used.
     return null;
   }
 }

@@ -77,12 +77,12 @@ test("a failure keeps what was known", async (t) => {
   assert.deepEqual([kids(bench), bench.failures], [["a"], ["forbidden"]]);
 });
 
-test("a failure before anything is known tells why", async (t) => {
+test("a failure before anything is known reports why", async (t) => {
   const bench = await start(t);
   const done = bench.issuer.refresh(alive);
   (await bench.server.next()).reject(403, "Forbidden");
   await done;
-  assert.match(String(kids(bench)), /openid-configuration answered 403 Forbidden/);
+  assert.match(String(kids(bench)), /openid-configuration returned 403 Forbidden/);
 });
 
 test("a new key counts at once, an old one goes when it is missing twice", async (t) => {

@@ -1,5 +1,5 @@
 /**
- * The API server's token issuer and signing keys, for the nodes to believe service accounts. Read
+ * The API server's token issuer and signing keys, so that nodes can verify service accounts. Read
  * every few minutes; what was known stays known while the API server does not respond. API servers
  * behind one address may differ while the control plane migrates or rotates: an issuer is kept for
  * a day after it was last seen, and a key goes when two readings of its issuer in a row lack it.
@@ -13,7 +13,7 @@ import { type KubeClock, pause } from "../clock.ts";
 export interface TokenIssuerOptions {
   readonly connection: KubeConnection;
   readonly clock: KubeClock;
-  /** What is known has changed: every cluster has to be looked at. */
+  /** The issuers or keys have changed, so every cluster has to be reconciled. */
   readonly onChange: () => void;
   readonly onFailure?: (error: KubeError) => void;
 }
@@ -40,6 +40,7 @@ interface Reading {
   readonly keys: readonly string[];
 }
 
+/** Polls the API server's OIDC discovery document and signing keys. */
 export class TokenIssuer {
   readonly #options: TokenIssuerOptions;
   /** By issuer, the one seen last at the end. */

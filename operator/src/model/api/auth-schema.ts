@@ -1,9 +1,9 @@
-/** Schema of `spec.auth`: whose tokens the store believes and what they may do. */
+/** Schema of `spec.auth`: trusted token issuers, policies and quotas. */
 import Type from "typebox";
 import { ADMIN_ISSUER, CERTIFICATE_ISSUER } from "../names.ts";
 import { checked, flag, list, objectName, oneOf, text } from "./fields.ts";
 
-/** Names of the node's own keys, beside which an issuer's stands. */
+/** Names of the keys that the operator configures itself. */
 const reservedNames = ["admin", "kubernetes", ADMIN_ISSUER];
 
 const nameRule = {
@@ -19,7 +19,7 @@ const keyReference = Type.Object(
     name: objectName("Name of a ConfigMap in the namespace of the KVCluster."),
     key: text("Key in its data.", { max: 253 }),
   },
-  { description: "Where the document is." },
+  { description: "The ConfigMap key that holds the document." },
 );
 
 const publicKey = Type.Object(
@@ -37,7 +37,7 @@ const publicKey = Type.Object(
 
 const issuer = Type.Object(
   {
-    name: text("Name of the issuer in logs and metrics; unique.", {
+    name: text("Unique name of the issuer, used in logs and metrics.", {
       max: 63,
       rules: [
         nameRule,
@@ -105,11 +105,11 @@ const issuer = Type.Object(
 
 const grant = Type.Object(
   {
-    prefix: text("Keys that begin with it; empty: every key.", { min: 0, max: 4096 }),
-    verbs: list(oneOf("What is allowed.", { values: ["read", "write", "admin"] }), {
+    prefix: text("Key prefix. Empty matches every key.", { min: 0, max: 4096 }),
+    verbs: list(oneOf("An allowed operation.", { values: ["read", "write", "admin"] }), {
       description:
         "`read`: get, list. `write`: put, delete, batch, range delete. `admin`: the cluster, " +
-        "whatever the prefix; it includes neither of the others.",
+        "for any prefix; it includes neither of the others.",
       min: 1,
       max: 3,
       unique: "value",
@@ -137,8 +137,8 @@ const claims = Type.Object(
     match: Type.Unsafe<Readonly<Record<string, readonly string[]>>>(
       Type.Record(Type.String(), Type.Array(audience, { minItems: 1, maxItems: 32 }), {
         description:
-          "Claim → accepted values; each claim must have one of its values. A dot reaches into " +
-          "objects: `kubernetes.io.namespace`.",
+          "Claim → accepted values. Each claim must have one of its values. A dot selects a " +
+          "nested claim: `kubernetes.io.namespace`.",
         minProperties: 1,
         maxProperties: 16,
       }),
@@ -157,14 +157,14 @@ function amount(description: string) {
 
 const quota = Type.Object(
   {
-    prefix: text("Keys that begin with it; empty: every key.", { min: 0, max: 4096 }),
-    keys: Type.Optional(amount("Keys that may exist.")),
+    prefix: text("Key prefix. Empty matches every key.", { min: 0, max: 4096 }),
+    keys: Type.Optional(amount("Maximum number of keys.")),
     bytes: Type.Optional(
       amount("Bytes of keys and their encrypted values, which are about 60 bytes longer."),
     ),
   },
   {
-    description: "How much may be stored under a prefix, whoever writes it.",
+    description: "Storage quota for a prefix, shared by all clients.",
     ...checked([
       {
         rule: "has(self.keys) || has(self.bytes)",
@@ -176,11 +176,11 @@ const quota = Type.Object(
 
 const clientLimits = Type.Object(
   {
-    requestsPerSecond: limit("Requests a second; as many may come at once."),
-    bytesPerSecond: limit("Bytes a second, of request bodies and answers. Watches don't count."),
-    requestsInFlight: limit("Requests that have no response yet."),
-    watches: limit("Watches that are open."),
-    leases: limit("Leases that were created there, one for each write with `ttl`."),
+    requestsPerSecond: limit("Requests per second. The burst size is the same."),
+    bytesPerSecond: limit("Bytes of requests and responses per second, except watches."),
+    requestsInFlight: limit("Concurrent requests."),
+    watches: limit("Open watches."),
+    leases: limit("Leases created through the node. Each write with a `ttl` creates one."),
   },
   {
     description:
@@ -191,7 +191,7 @@ const clientLimits = Type.Object(
 
 const policy = Type.Object(
   {
-    name: text("Name of the policy in logs; unique.", { max: 63, rules: [nameRule] }),
+    name: text("Unique name of the policy, used in logs.", { max: 63, rules: [nameRule] }),
     serviceAccounts: Type.Optional(
       list(serviceAccount, { description: "These service accounts.", min: 1, max: 32 }),
     ),
@@ -204,11 +204,11 @@ const policy = Type.Object(
       }),
     ),
     claims: Type.Optional(claims),
-    grants: list(grant, { description: "What they may do.", min: 1, max: 64 }),
+    grants: list(grant, { description: "The permissions that they get.", min: 1, max: 64 }),
     limits: Type.Optional(clientLimits),
   },
   {
-    description: "Gives grants to whomever one of its three lists names.",
+    description: "Grants permissions to service accounts, namespaces, or tokens by claims.",
     ...checked([
       {
         rule: "has(self.serviceAccounts) || has(self.namespaces) || has(self.claims)",
@@ -218,7 +218,7 @@ const policy = Type.Object(
   },
 );
 
-/** Whom the store believes. */
+/** Authentication and authorization of clients. */
 export const authSchema = Type.Object(
   {
     serviceAccountTokens: flag(

@@ -14,6 +14,7 @@ import { rootStructure } from "./schema.ts";
  */
 export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
 
+/** The CRD schema version that this operator needs at least. */
 export const SCHEMA_VERSION = 1;
 
 /** `code` is stable; `message` says what to do. */
@@ -24,7 +25,7 @@ export interface SchemaError {
 
 const REMEDY =
   "apply the CRDs that belong to this operator (crds/, or the " +
-  "chart with crds.create=true), then the operator starts; clusters keep serving meanwhile";
+  "chart with crds.create=true), and the operator will start; clusters keep serving meanwhile";
 
 /** Judges the annotations of the live CRD; null when this operator may work with it. */
 export function checkSchemaVersion(
@@ -97,6 +98,7 @@ function buildCrd({ names, structure, columns, subresources }: Definition): Json
   };
 }
 
+/** The CustomResourceDefinition of KVCluster, as JSON. */
 export const kvClusterCrd: JsonObject = buildCrd({
   names: resourceNames,
   structure: rootStructure,
@@ -115,6 +117,7 @@ export const kvClusterCrd: JsonObject = buildCrd({
   },
 });
 
+/** The CustomResourceDefinition of KVRestore, as JSON. */
 export const kvRestoreCrd: JsonObject = buildCrd({
   names: {
     kind: "KVRestore",

@@ -48,7 +48,7 @@ test("status is handed on as it is", () => {
   assert.deepEqual(decoded({ metadata, spec: {}, status }).status, status);
 });
 
-test("values in the status that only a newer operator knows are no fault", () => {
+test("values in the status that only a newer operator knows are not an error", () => {
   const condition = { status: "True", reason: "A", message: "", observedGeneration: 1 };
   const lastTransitionTime = "2026-11-22T10:00:00Z";
   const available = { ...condition, type: "Available", lastTransitionTime };
@@ -62,7 +62,7 @@ test("values in the status that only a newer operator knows are no fault", () =>
   });
 });
 
-test("what cannot be a KVCluster is a fault that names the field", () => {
+test("what cannot be a KVCluster is an error that names the field", () => {
   assert.match(errorOf(null), /not an object/);
   assert.match(errorOf([]), /not an object/);
   assert.match(errorOf({ spec: {} }), /^it must have required properties metadata/);

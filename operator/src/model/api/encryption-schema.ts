@@ -20,14 +20,14 @@ export const encryptionSchema = Type.Object(
   {
     secretName: Type.Optional(
       objectName(
-        "A Secret of yours with the key ring in its key `key-ring.json`. Left out: the " +
+        "Your Secret with the key ring in its key `key-ring.json`. Left out: the " +
           "operator generates `NAME-keyring`. Immutable; keys are rotated inside the Secret.",
       ),
     ),
     keyServiceSocket: Type.Optional(
       text(
         "Unix socket of a Kubernetes KMS v2 plugin, which decrypts the keys of the key ring. " +
-          "`podTemplate` has to bring it into the pods. A change rolls the pods.",
+          "`podTemplate` has to mount it in the pods. A change rolls the pods.",
         {
           max: 100,
           rules: [

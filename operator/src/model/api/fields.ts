@@ -11,7 +11,7 @@ import Type, {
   type TUnsafe,
 } from "typebox";
 
-/** A CEL rule and what the user is told when it is broken: what to do, not only what is wrong. */
+/** A CEL rule and its error message, which should explain the fix. */
 export interface Rule {
   readonly rule: string;
   readonly message: string;

@@ -77,16 +77,16 @@ export const podTemplateSchema = Type.Object(
       opaque("`SecurityContext` of the node's container, instead of the operator's."),
     ),
     env: pieces("An `EnvVar`.", reservedVariables, {
-      description: "More environment variables of the node's container.",
+      description: "Additional environment variables of the node's container.",
       max: 64,
     }),
     volumes: pieces("A `Volume`.", reservedVolumes, {
-      description: "More volumes of the pods, for the node and for containers of yours.",
+      description: "Additional volumes, for the node and for your own containers.",
       max: 32,
     }),
     volumeMounts: Type.Optional(
       list(namedPiece("A `VolumeMount`."), {
-        description: "Where the node's container mounts them.",
+        description: "Additional volume mounts of the node's container.",
         max: 32,
       }),
     ),
@@ -95,7 +95,7 @@ export const podTemplateSchema = Type.Object(
       max: 16,
     }),
     containers: pieces("A `Container`.", reservedContainers, {
-      description: "Containers beside the node's. The node serves only while all are ready.",
+      description: "Sidecar containers. The node serves only while all are ready.",
       max: 16,
     }),
   },

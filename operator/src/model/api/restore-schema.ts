@@ -66,7 +66,7 @@ const volume = Type.Object({
 });
 
 const condition = Type.Object({
-  type: oneOf("Ready: the store serves again. Stalled: it failed, or somebody has to act.", {
+  type: oneOf("Ready: the store serves again. Stalled: it failed or needs an intervention.", {
     values: ["Ready", "Stalled"],
   }),
   ...conditionFields,

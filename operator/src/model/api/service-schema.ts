@@ -12,8 +12,8 @@ export const serviceSchema = Type.Object(
       default: "ClusterIP",
     }),
     allowPlainHttp: flag(
-      "Required for the types NodePort and LoadBalancer if nodes take plain HTTP: tokens and " +
-        "data can be read on their way, unless the load balancer terminates TLS.",
+      "Required for the types NodePort and LoadBalancer if nodes accept plain HTTP: tokens " +
+        "and data can be read in transit, unless the load balancer terminates TLS.",
       false,
     ),
     annotations: annotations("Annotations of the Service, for example for a load balancer."),

@@ -60,7 +60,7 @@ const storage = Type.Object(
           default: "Delete",
         }),
       },
-      { description: "What becomes of data that is no longer served." },
+      { description: "Retention policy for volume claims." },
     ),
     labels: Type.Optional(
       labels("Labels of the volume claims. Removing one here doesn't remove it there."),
@@ -74,8 +74,8 @@ const storage = Type.Object(
 
 const resources = Type.Object(
   {
-    requests: Type.Optional(quantityMap("What the scheduler sets aside.")),
-    limits: Type.Optional(quantityMap("What the container may use at most.")),
+    requests: Type.Optional(quantityMap("Resources that the scheduler reserves.")),
+    limits: Type.Optional(quantityMap("Maximum resources of the container.")),
   },
   {
     description: "Resources of the node's container, as in a pod. A change rolls the pods.",
@@ -113,20 +113,20 @@ const monitoring = Type.Object(
               rule: "self.matches('^[1-9][0-9]?[0-9]?[sm]$') && duration(self) <= duration('2m')",
               message:
                 "must be a number of seconds or minutes such as 30s, at most 2m: the alerts " +
-                "look back over five minutes",
+                "use windows of five minutes",
             },
           ],
         }),
         labels: labels("Labels that a Prometheus selects it by, such as `release`."),
       },
-      { description: "A ServiceMonitor, once the API server knows that kind." },
+      { description: "A ServiceMonitor, if its CRD is installed." },
     ),
     prometheusRule: Type.Object(
       {
         enabled: flag("Whether the operator creates it.", true),
         labels: labels("Labels that a Prometheus selects it by, such as `release`."),
       },
-      { description: "A PrometheusRule with the alerts, once the API server knows that kind." },
+      { description: "A PrometheusRule with the alerts, if its CRD is installed." },
     ),
     dashboard: Type.Object(
       {
@@ -203,7 +203,7 @@ const repair = Type.Object(
       max: 604_800,
       default: 600,
     }),
-    replacementsPerDayMax: whole("Replacements within 24 hours, all members together.", {
+    replacementsPerDayMax: whole("Maximum number of replacements in 24 hours.", {
       min: 1,
       max: 100,
       default: 3,
@@ -250,10 +250,10 @@ export const specSchema = Type.Object(
     service: serviceSchema,
     etcd: Type.Object(
       {
-        enabled: flag("Answer them on port 2379 of the client Service.", false),
+        enabled: flag("Serve the etcd API on port 2379 of the client Service.", false),
         clientCaCerts: Type.Optional(
           text(
-            "CAs of certificates that they can show instead of a token, PEM. To a " +
+            "PEM CAs for client certificates, which can replace a token. In a " +
               "policy's `claims`, the issuer is `client-certificate` and `sub` the common name.",
             {
               max: 65_536,
@@ -270,11 +270,11 @@ export const specSchema = Type.Object(
           ),
         ),
       },
-      { description: "Clients of etcd, such as `etcdctl`." },
+      { description: "The etcd v3 API, for clients such as `etcdctl`." },
     ),
     serviceAccount: Type.Object(
       { annotations: annotations("Annotations, for example for a cloud's identity service.") },
-      { description: "The ServiceAccount of the nodes' pods. It has no rights in Kubernetes." },
+      { description: "The ServiceAccount of the nodes' pods. It has no RBAC permissions." },
     ),
     monitoring,
     networkPolicy,
@@ -287,13 +287,13 @@ export const specSchema = Type.Object(
     settings: Type.Optional(settingsSchema),
     podTemplate: podTemplateSchema,
     updatePolicy: Type.Object(
-      { pause: flag("Pods keep running as they are; changes that need a restart wait.", false) },
+      { pause: flag("Pauses rolling updates. Changes that need a restart wait.", false) },
       { description: "Rolling updates." },
     ),
     paused: flag("The operator updates the status but changes nothing else.", false),
   },
   {
-    description: "What is wanted. `spec: {}` is a cluster of three nodes.",
+    description: "The desired state. `spec: {}` is a cluster of three nodes.",
     ...checked([
       {
         rule:

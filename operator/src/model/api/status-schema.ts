@@ -28,8 +28,8 @@ export const memberHealths = [
 
 /** The fields of a condition besides its type. */
 export const conditionFields = {
-  status: oneOf("Whether it holds.", { values: ["True", "False", "Unknown"] }),
-  reason: string("Why, in one word; see the list of conditions.", 1024),
+  status: oneOf("Status of the condition.", { values: ["True", "False", "Unknown"] }),
+  reason: string("Machine-readable reason. See the list of conditions.", 1024),
   message: string("Human-readable details.", 32_768),
   observedGeneration: count("Generation of the spec that it describes."),
   lastTransitionTime: time("When `status` changed."),
@@ -44,8 +44,8 @@ const condition = Type.Object({
 
 const missing = Type.Object(
   {
-    seconds: count("Seconds for which the operator has seen it, while the store had a quorum."),
-    seenAt: time("When the operator last counted."),
+    seconds: count("Seconds that the member has been missing while the store had a quorum."),
+    seenAt: time("When `seconds` was last updated."),
   },
   {
     description:
@@ -55,20 +55,20 @@ const missing = Type.Object(
 );
 
 const member = Type.Object({
-  name: string("Name of the pod, which is the member's."),
-  nodeId: count("Raft's node id; never used again."),
-  role: oneOf("Its role in Raft.", { values: memberRoles }),
-  health: oneOf("Its health.", {
+  name: string("Name of the member and its pod."),
+  nodeId: count("Raft node ID. IDs are never reused."),
+  role: oneOf("Raft role of the member.", { values: memberRoles }),
+  health: oneOf("Health of the member.", {
     values: memberHealths,
   }),
-  version: Type.Optional(string("Version of the program it runs.")),
+  version: Type.Optional(string("KVCluster version that it runs.")),
   missing: Type.Optional(missing),
 });
 
 const rejection = Type.Object({
-  action: string("What the operator tries."),
-  code: string("Why it is rejected, in one word."),
-  since: time("When it was rejected first."),
+  action: string("The rejected action."),
+  code: string("Error code of the rejection."),
+  since: time("Time of the first rejection."),
 });
 
 const symptom = Type.Object({
@@ -78,7 +78,7 @@ const symptom = Type.Object({
 
 const tls = Type.Object(
   {
-    mode: oneOf("Who issues the certificate that nodes show to clients.", { values: tlsModes }),
+    mode: oneOf("Who issues the certificate that nodes present to clients.", { values: tlsModes }),
     notAfter: Type.Optional(time("When the nodes' certificate expires.")),
     caNotAfter: Type.Optional(time("When the CA that has signed it expires.")),
   },
@@ -88,12 +88,12 @@ const tls = Type.Object(
 const encryption = Type.Object(
   {
     activeKey: string("ID of the newest key. Nodes use it once all of them have it."),
-    activeSince: time("Since when. The next rotation is counted from here."),
+    activeSince: time("When that key became active. The next rotation is counted from here."),
     olderKeys: list(
       Type.Object({
         id: string("ID of the key."),
         unneededSince: Type.Optional(
-          time("Since when no node needs it. Backups may. Left out: values have yet to change."),
+          time("When nodes stopped needing it. Backups may still need it. Unset: in use."),
         ),
       }),
       { description: "The other keys of the key ring.", max: 256, unique: "id" },
@@ -159,22 +159,22 @@ export const statusSchema = Type.Object(
     tls: Type.Optional(tls),
     encryption: Type.Optional(encryption),
     currentVersion: Type.Optional(string("Version that every node runs.")),
-    leader: Type.Optional(string("Member that leads.")),
+    leader: Type.Optional(string("Name of the leader.")),
     members: Type.Optional(
       list(member, { description: "Members of the store.", max: 64, unique: "name" }),
     ),
     memberCount: Type.Optional(count("Members of the store.")),
-    replicas: Type.Optional(count("Pods that the StatefulSet is to have.")),
+    replicas: Type.Optional(count("Desired number of pods of the StatefulSet.")),
     readyReplicas: Type.Optional(count("Pods that are ready.")),
     whenDeleted: Type.Optional(
       oneOf("What happens to volume claims and generated Secrets if it is deleted now.", {
         values: ["Retain", "Delete"],
       }),
     ),
-    ready: Type.Optional(string("`READY/WANTED`, for people.")),
+    ready: Type.Optional(string("`READY/DESIRED` pods, for display.")),
     selector: Type.Optional(string("Label selector of the pods.", 1024)),
     replacements: Type.Optional(
-      list(time("When."), {
+      list(time("Time of a replacement."), {
         description: "When members were replaced within the last 24 hours.",
         max: 100,
       }),
@@ -188,7 +188,7 @@ export const statusSchema = Type.Object(
     storageMove: Type.Optional(storageMove),
     blocked: Type.Optional(
       list(string("Reason, as in the Event."), {
-        description: "What can't go on until somebody acts or something changes.",
+        description: "Operations that are blocked and may need an intervention.",
         max: 16,
       }),
     ),
@@ -214,7 +214,7 @@ export const statusSchema = Type.Object(
     ),
   },
   {
-    description: "What the operator found.",
+    description: "The observed state, written by the operator.",
     // Without it, GitOps tools take a new KVCluster for ready before the operator has seen it.
     default: { observedGeneration: -1 },
   },

@@ -58,7 +58,7 @@ test("a keyword that CRDs lack is a mistake, not dropped", () => {
   const schema = Type.Object({ list: Type.Array(Type.String(), { uniqueItems: true }) });
   assert.throws(
     () => structuralSchema(schema),
-    /^Error: \.list: no place in a CRD for uniqueItems/,
+    /^Error: \.list: a CRD doesn't support uniqueItems/,
   );
   const mixed = Type.Union([Type.Literal("x"), Type.Literal(1)]);
   assert.throws(() => structuralSchema(mixed), /between words/);

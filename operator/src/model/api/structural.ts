@@ -39,7 +39,7 @@ function keep(schema: JsonObject, path: string): JsonObject {
   const unknown = Object.keys(schema).filter(
     (keyword) => !keptKeywords.has(keyword) && !turnedKeywords.has(keyword),
   );
-  if (unknown.length > 0) throw new Error(`${path}: no place in a CRD for ${unknown.join(", ")}`);
+  if (unknown.length > 0) throw new Error(`${path}: a CRD doesn't support ${unknown.join(", ")}`);
   const kept = Object.entries(schema).filter(([keyword]) => keptKeywords.has(keyword));
   return Object.fromEntries(kept);
 }

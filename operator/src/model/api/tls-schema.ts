@@ -17,13 +17,13 @@ export const tlsSchema = Type.Object(
       ),
     ),
     acceptPlainHttp: flag(
-      "The same port takes plain HTTP, too. For switching a cluster that has clients.",
+      "Also accept plain HTTP on the same port, while clients migrate to TLS.",
       false,
     ),
     secretName: Type.Optional(
       objectName(
-        "For the mode `Secret`: a Secret of yours with `tls.crt`, `tls.key` and `ca.crt`, the " +
-          "CAs that clients are to trust. Nodes load a new certificate within minutes.",
+        "For the mode `Secret`: your Secret with `tls.crt`, `tls.key` and `ca.crt`, the " +
+          "CAs that clients should trust. Nodes load a new certificate within minutes.",
       ),
     ),
     issuerRef: Type.Optional(
@@ -60,7 +60,7 @@ export const tlsSchema = Type.Object(
     ),
     certificateLifetime: text(
       "For the modes `Operator` and `CertManager`: certificates are renewed after two thirds " +
-        "of this time. The operator's CA has 40 times as long.",
+        "of this time. The operator's CA is valid 40 times as long.",
       {
         max: 16,
         default: "2160h",

@@ -6,6 +6,7 @@ import type { DocumentOf } from "@kvcluster/protocol";
 import type { kvRestoreSchema } from "./restore-schema.ts";
 import type { kvClusterSchema } from "./schema.ts";
 
+/** A KVCluster with all defaults filled in. docs/reference/kvcluster.md lists its fields. */
 export type KVCluster = DocumentOf<typeof kvClusterSchema>;
 
 export type KVClusterSpec = KVCluster["spec"];
@@ -28,6 +29,7 @@ export type StorageMoveStatus = NonNullable<KVClusterStatus["storageMove"]>;
 export type TlsStatus = NonNullable<KVClusterStatus["tls"]>;
 export type TlsMode = TlsStatus["mode"];
 
+/** A request to recover a KVCluster that has lost its quorum. */
 export type KVRestore = DocumentOf<typeof kvRestoreSchema>;
 export type KVRestoreStatus = NonNullable<KVRestore["status"]>;
 export type VolumeReport = NonNullable<KVRestoreStatus["volumes"]>[number];

@@ -48,11 +48,11 @@ function errorsOf(changes: Partial<Observed>): readonly string[] {
   return certManagerErrors({ ...settled(inputs), ...changes });
 }
 
-test("what keeps cert-manager from issuing is told", () => {
+test("what keeps cert-manager from issuing is reported", () => {
   const without = { serviceMonitor: false, prometheusRule: false, certificate: false };
   assert.match(errorsOf({ capabilities: without }).join(), /install cert-manager/);
   assert.throws(() => childOf({ ...inputs, capabilities: without }, key));
-  assert.match(errorsOf({}).join(), /^Certificate .* isn't ready: cert-manager hasn't looked/);
+  assert.match(errorsOf({}).join(), /^Certificate .* isn't ready: cert-manager hasn't proc/);
   const withStatus = (status: string): Partial<Observed> => {
     const conditions = [{ type: "Ready", status, message: "Issuer company not found" }];
     const live: KubeObject = { ...childOf(inputs, key), status: { conditions } };
@@ -63,6 +63,6 @@ test("what keeps cert-manager from issuing is told", () => {
   ]);
   assert.deepEqual(errorsOf(withStatus("True")), []);
   assert.deepEqual(secretErrors(settled(inputs)), [
-    `Secret ${name} does not exist: cert-manager makes it for the Certificate`,
+    `Secret ${name} does not exist: waiting for cert-manager to issue the Certificate`,
   ]);
 });

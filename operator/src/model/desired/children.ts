@@ -65,7 +65,7 @@ export function childKey({ kind, metadata }: KubeObject): string {
 }
 
 /** The ServiceAccount of the nodes. It has no permissions, and no pod mounts its token. */
-export function buildServiceAccount({ cluster }: DesiredInputs): KubeObject {
+function buildServiceAccount({ cluster }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "ServiceAccount",
@@ -77,7 +77,7 @@ export function buildServiceAccount({ cluster }: DesiredInputs): KubeObject {
 }
 
 /** ConfigMap NAME-config. The pod template has its hash, so a change restarts the pods. */
-export function buildConfigMap({ cluster, issuer }: DesiredInputs): KubeObject {
+function buildConfigMap({ cluster, issuer }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "ConfigMap",

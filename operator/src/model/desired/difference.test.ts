@@ -34,7 +34,7 @@ test("what the API server and others added is no difference", () => {
   assert.equal(differsFrom(intent, live), null);
 });
 
-test("a field that differs or is absent is told with its path and both values", () => {
+test("a field that differs or is absent is reported with its path and both values", () => {
   assert.equal(compare({ type: "A" }, { type: "B" }), 'spec.type is "B", wanted "A"');
   assert.equal(compare({ replicas: 0 }, {}), "spec.replicas is absent, wanted 0");
   assert.equal(compare({ automount: false }, {}), "spec.automount is absent, wanted false");
@@ -147,7 +147,7 @@ test("a field that was taken out of the intent is noticed by its hash", () => {
   const before = withIntent(thing({ type: "ClusterIP" }, { labels: { team: "a" } }));
   const now = withIntent(thing({ type: "ClusterIP" }));
   assert.equal(differsFrom(now, structuredClone(now)), null);
-  assert.equal(differsFrom(now, before), "fields were taken out of what is wanted");
+  assert.equal(differsFrom(now, before), "fields were removed from the desired object");
   assert.equal(differsFrom(before, now), 'metadata.labels is absent, wanted {"team":"a"}');
 });
 
@@ -168,11 +168,11 @@ test("a selector with one label more and a Service with one port more are differ
   assert.equal(differsFrom(service, withSpec({ ports: [port], selector: { app: "a" } })), null);
   assert.equal(
     differsFrom(service, withSpec({ ports: [port], selector: { app: "a", also: "b" } })),
-    "spec.selector has more than is wanted",
+    "spec.selector has extra entries",
   );
   const ports = [port, { ...port, name: "other", port: 80 }];
   const added = withSpec({ ports, selector: { app: "a" } });
-  assert.equal(differsFrom(service, added), "spec.ports has more than is wanted");
+  assert.equal(differsFrom(service, added), "spec.ports has extra entries");
   assert.deepEqual(additionsTo(service, added)?.patch, { spec: { ports: [port] } });
 });
 

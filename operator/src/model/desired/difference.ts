@@ -141,7 +141,7 @@ function isCustomKind({ apiVersion }: KubeObject): boolean {
   return apiVersion.startsWith("monitoring.coreos.com/");
 }
 
-/** The hash is looked at last: which field differs tells people more. */
+/** The hash is compared last, because a differing field makes a better message. */
 function withoutHash(object: KubeObject): JsonObject {
   const { annotations = {}, ...metadata } = object.metadata;
   const others = Object.entries(annotations).filter(([name]) => name !== INTENT_ANNOTATION);
@@ -161,12 +161,12 @@ export function differencesFrom(intent: KubeObject, live: KubeObject): readonly 
     }),
   );
   const additions = (additionsTo(intent, live)?.paths ?? []).map((path) => ({
-    message: `${path.join(".")} has more than is wanted`,
+    message: `${path.join(".")} has extra entries`,
     live: valueAt(live, ...path),
   }));
   const hash = live.metadata.annotations?.[INTENT_ANNOTATION];
   const isSameIntent = intent.metadata.annotations?.[INTENT_ANNOTATION] === hash;
-  const message = "fields were taken out of what is wanted";
+  const message = "fields were removed from the desired object";
   return [...fields, ...additions, ...(isSameIntent ? [] : [{ message, live: hash }])];
 }
 

@@ -1,6 +1,6 @@
 /**
- * The intent of a child: every field that we want, with a hash of them all as an annotation. The
- * hash tells what a comparison of fields cannot: that a field was taken out of the intent.
+ * The intent of a child object: all desired fields, with their hash as an annotation. Only the hash
+ * reveals that a field was removed from the intent.
  */
 
 import type { KubeObject } from "../kube-object.ts";
@@ -8,7 +8,7 @@ import { INTENT_ANNOTATION } from "../names.ts";
 import { isJsonObject } from "./json.ts";
 import { stableHash } from "./stable-hash.ts";
 
-/** Fields of a StatefulSet that the API server lets nobody change. */
+/** Fields of a StatefulSet that the API server doesn't allow to change. */
 export const immutableFields: readonly string[] = [
   ...["serviceName", "selector", "podManagementPolicy", "volumeClaimTemplates"],
 ];

@@ -14,7 +14,7 @@ import { differencesFrom } from "./difference.ts";
 
 type Metadata = KubeObject["metadata"];
 
-/** Makes an object go when the KVCluster goes, and tells who reconciles it. */
+/** The owner reference that makes the KVCluster an object's controller. */
 export function controllerRef({ metadata }: KVCluster): OwnerReference {
   return {
     apiVersion: `${API_GROUP}/${API_VERSION}`,

@@ -8,6 +8,7 @@ import { INTENT_ANNOTATION } from "../names.ts";
 import { type Difference, differencesFrom } from "./difference.ts";
 import { canonicalJson } from "./stable-hash.ts";
 
+/** How the API server's response to an apply differed from the applied object. */
 export interface Mutation {
   /** Hash of the applied intent: a changed one is applied whatever became of the last. */
   readonly intent: string | undefined;

@@ -13,12 +13,12 @@ import type { DesiredInputs } from "./inputs.ts";
 import { childMetadata } from "./metadata.ts";
 
 /**
- * Nodes that may be away by the hand of an eviction.
+ * How many pods may be evicted at once.
  *
  * - 3 voters: 1, 4: 1, 5: 2, 7: 3: as many as leave a majority. Five nodes are for a drain that
  *   goes on although one node is down already.
  * - 1 or 2 voters, and that is what the spec asks for: 1. The quorum does not survive, but with 0
- *   no Kubernetes node with such a pod could ever be drained; whoever runs so few has accepted a
+ *   no Kubernetes node with such a pod could ever be drained; a user who runs so few has accepted a
  *   pause, and the data is on the claim.
  * - 1 or 2 voters on the way to another number: 0. It is over in seconds, and the leader alone
  *   holds what was written.

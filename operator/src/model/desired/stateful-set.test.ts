@@ -36,7 +36,7 @@ test("a new operator restarts no pods of clusters that are as they were", () => 
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "b53cbaf8cb085e15", disabled: "c7f4b062159e0c83" }, reported);
+  assert.deepEqual(now, { operator: "c0f70f42738b513c", disabled: "2189c61b2cdb4e1b" }, reported);
 });
 
 test("pods start in parallel, are restarted by the planner alone, and claims stay", () => {

@@ -73,7 +73,7 @@ test("CAs of clients' certificates reach the node, with the policies", () => {
   );
 });
 
-test("while a cluster is switched over, plain HTTP is what everybody understands", () => {
+test("while a cluster is switched over, plain HTTP is what all nodes accept", () => {
   const inputs = withTls({ mode: "Operator", acceptPlainHttp: true });
   const env = environment(inputs);
   assert.equal(env["KVCLUSTER_TLS_MODE"], "accepted");
@@ -206,8 +206,8 @@ test("certificates are renewed when they are due, and the status says when they 
   assert.deepEqual(certificateErrors(observed), []);
   const missing = { ...observed, certificates: { ...certificates, certificates: [] } };
   assert.deepEqual(certificateErrors(missing), [
-    "Secret store-certificate is being made",
-    "Secret store-peer-certificates is being made",
+    "Secret store-certificate is being created",
+    "Secret store-peer-certificates is being created",
   ]);
   assert.deepEqual(planCertificates({ ...due, unmanaged: new Set(["Secret/store-ca"]) }), []);
 });

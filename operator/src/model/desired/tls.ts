@@ -10,6 +10,7 @@ export const CLIENTS_CERTIFICATE = "clients";
 /** Name of the one that they show instead if somebody else issues it. */
 export const FOREIGN_CERTIFICATE = "foreign";
 
+/** `spec.tls.mode`, which defaults to `Operator`. */
 export function tlsModeOf({ spec }: KVCluster): TlsMode {
   return spec.tls.mode ?? "Operator";
 }
@@ -112,7 +113,7 @@ const peerEnvironment: readonly JsonObject[] = [
 
 /**
  * The node's `tls` settings. In its environment, because the file with the others changes under a
- * node that runs: its preStop program would take a port for encrypted that isn't yet.
+ * node that runs: its preStop hook would use TLS on a port that is still plain.
  */
 export function tlsEnvironment(cluster: KVCluster): readonly JsonObject[] {
   return [...clientEnvironment(cluster), ...peerEnvironment];

@@ -1,4 +1,4 @@
-/** What a pass may do. Each action may be repeated: killed in the middle, the next pass goes on. */
+/** The actions of a plan. Each is idempotent, so the next pass can finish an interrupted one. */
 import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
 import type { RecoveredIds } from "../observed.ts";
@@ -7,21 +7,21 @@ import type { RecoveredIds } from "../observed.ts";
 export interface ApplyAction {
   readonly type: "apply";
   readonly object: KubeObject;
-  /** A JSON merge patch sent before: takes away what an apply cannot, because others put it in. */
+  /** A JSON merge patch that is sent first. It removes others' additions, which an apply keeps. */
   readonly overwrite?: Readonly<Record<string, unknown>>;
-  /** None was seen. What stands under its name all the same is a stranger's, and is left alone. */
+  /** No such object was observed. If one exists anyway, it isn't ours and is left alone. */
   readonly isNew?: boolean;
   /** For log and Event: `created`, or what differed. */
   readonly why: string;
 }
 
-/** Make a Secret with generated contents unless one of that name exists: never an overwrite. */
+/** Creates a Secret with generated contents. Never overwrites an existing one. */
 export interface CreateSecretAction {
   readonly type: "createSecret";
   readonly name: string;
   readonly contents: "jwtSecret" | "keyRing" | "peerSecret";
   readonly labels: Readonly<Record<string, string>>;
-  /** Owned by the KVCluster: goes when it goes. */
+  /** Whether it is deleted with the KVCluster. */
   readonly isOwned: boolean;
 }
 
@@ -29,7 +29,7 @@ export interface CreateSecretAction {
 export type KubeAction =
   | ApplyAction
   | CreateSecretAction
-  /** Issues what `planRenewal` says of the Secrets as they are then. */
+  /** Issues the certificates that `planRenewal` finds due when the action runs. */
   | { readonly type: "renewCertificates"; readonly why: string }
   /** Adds a key to the key ring and makes it the active one, unless `activeKey` isn't any more. */
   | { readonly type: "rotateKey"; readonly secret: string; readonly activeKey: string }
@@ -43,7 +43,7 @@ export type KubeAction =
   | { readonly type: "deleteChild"; readonly object: KubeObject; readonly why: string }
   /**
    * Delete with `propagationPolicy: Orphan`; the next pass applies `object` and it adopts the pods.
-   * Carried out only if the API server would accept `object`: without a StatefulSet, a pod that is
+   * Executed only if the API server would accept `object`: without a StatefulSet, a pod that is
    * drained never comes back.
    */
   | {
@@ -52,7 +52,7 @@ export type KubeAction =
       readonly object: KubeObject;
       readonly why: string;
     }
-  /** Grows it, or takes back a growth that has not happened. */
+  /** Grows a claim, or reverts a resize that hasn't happened yet. */
   | { readonly type: "resizeClaim"; readonly claim: string; readonly size: string }
   /**
    * Sets or removes the owner reference of claims and generated Secrets, and sets their labels and
@@ -73,9 +73,8 @@ export type KubeAction =
       readonly why: string;
     }
   /**
-   * Restarts a node that is well. Unlike a deletion it is counted against the cluster's
-   * PodDisruptionBudget, so that an eviction by somebody else in the same moment is rejected, or
-   * this one: its failure `disruptionBudget` passes by itself.
+   * Restarts a healthy node. Unlike a deletion, an eviction counts against the PodDisruptionBudget,
+   * so it can't coincide with a drain. The error `disruptionBudget` is transient.
    */
   | { readonly type: "evictPod"; readonly pod: string; readonly uid: string; readonly why: string }
   /** Replaces the status of a KVRestore, if it still has this version. */
@@ -97,7 +96,7 @@ export type KubeAction =
     }
   /** Labels a claim that a recovery has replaced. It is no longer deleted with the KVCluster. */
   | { readonly type: "supersedeClaim"; readonly claim: string; readonly uid: string }
-  /** Carried out only after an uncached read shows that `member` is no member of the store. */
+  /** Executed only after the store has confirmed that `member` isn't a member. */
   | {
       readonly type: "deleteClaim";
       readonly claim: string;
@@ -106,13 +105,13 @@ export type KubeAction =
       readonly why: string;
     };
 
-/** What is asked of the store. At most one a pass, and it is the last action of the plan. */
+/** A request to the store. A plan has at most one, as its last action. */
 export type StoreAction =
   | { readonly type: "bootstrap"; readonly pod: string }
   /**
-   * Add as learner through the leader, then give the blank node that identity. Stopped in between
-   * it leaves a learner that nobody is; the next pass removes it and adds the node under a new id:
-   * an id is never given to a second data directory.
+   * Adds a learner through the leader, then gives the blank node that identity. An interruption
+   * leaves a learner without a node. The next pass removes it and adds the node under a new ID,
+   * because an ID is never given to a second data directory.
    */
   | { readonly type: "addMember"; readonly pod: string; readonly why: string }
   | {
@@ -120,7 +119,7 @@ export type StoreAction =
       readonly member: string;
       readonly nodeId: number;
       readonly why: string;
-      /** Counts against the brake of `repair`. */
+      /** Counts against `spec.repair.replacementsPerDayMax`. */
       readonly isReplacement: boolean;
     }
   | { readonly type: "transferLeadership"; readonly to: string | null; readonly why: string }
@@ -143,15 +142,16 @@ export interface EventIntent {
   readonly note: string;
 }
 
+/** The result of `plan`: what to execute, record and write. */
 export interface Plan {
   /** In order, until one fails. KubeActions first, at most one StoreAction at the end. */
   readonly actions: readonly Action[];
-  /** What the actions are and why. */
+  /** Events that explain the actions. */
   readonly events: readonly EventIntent[];
-  /** How `status` differs from the live one: to be told before it is written. */
+  /** Events about how `status` differs from the live one. Recorded before it is written. */
   readonly statusEvents: readonly EventIntent[];
   /** Complete; written when it differs from the live one. */
   readonly status: KVClusterStatus;
-  /** Look again after so long even if nothing is heard. */
+  /** Delay until the next pass, unless a watch triggers one earlier. */
   readonly requeueAfterMs: number;
 }

@@ -51,7 +51,7 @@ test("a wrong image that runs can be corrected without a quorum and without a st
   }
 });
 
-test("a scale-up that finds no room holds up neither a repair nor a rolling update", () => {
+test("a scale-up that can't be scheduled holds up neither a repair nor a rolling update", () => {
   const life = begin();
   const { world } = life;
   world.kubernetes.unschedulableFrom = 3;

@@ -1,9 +1,11 @@
-/** Whole lives of clusters in a world without chance faults: what is done, told, and written. */
+/**
+ * Whole lives of clusters in a world without random faults: what is done, reported, and written.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { begin, condition, reasons, reported, run } from "../../../testing/world/lifecycle.ts";
 
-test("a new cluster is bootstrapped, grows to its size and tells how", () => {
+test("a new cluster is bootstrapped, grows to its size and reports how", () => {
   const life = begin();
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
@@ -37,7 +39,7 @@ test("a settled cluster is left alone: no action, no write, no event", () => {
   assert.deepEqual(reported(life), []);
 });
 
-test("a scale-up is told step by step, with ids and numbers", () => {
+test("a scale-up is reported step by step, with ids and numbers", () => {
   const life = begin();
   reported(life);
   life.world.store.commitIndex += 3000;
@@ -45,17 +47,17 @@ test("a scale-up is told step by step, with ids and numbers", () => {
   run(life, 30);
   const statusEvents = reported(life);
   assert.deepEqual(statusEvents.slice(0, 3), [
-    "EvenReplicas: 4 nodes survive the loss of 1, as 3 do: an odd number is advised",
+    "EvenReplicas: 4 nodes tolerate as many failures as 3 (1): use an odd number of replicas",
     "ScalingUp: 3 of 4 nodes are voters; pod demo-3 does not exist yet",
-    "AdmittingMember: 3 of 4 nodes are voters; demo-3 is blank: admits it as a learner",
+    "AdmittingMember: 3 of 4 nodes are voters; demo-3 is blank: adding it as a learner",
   ]);
   assert.match(
     statusEvents[3] ?? "",
-    /^MemberAdmitted: demo-3 \(node \d+\) is admitted as a learner, \d+ /,
+    /^MemberAdmitted: demo-3 \(node \d+\) was added as a learner, \d+ /,
   );
   assert.match(
     statusEvents[4] ?? "",
-    /^MemberPromoted: demo-3 \(node \d+\) has caught up, .*: voter 4$/,
+    /^MemberPromoted: demo-3 \(node \d+\) was promoted.*voters: 4$/,
   );
   assert.equal(statusEvents[5], "ScalingDone: 4 of 4 nodes are voters and ready");
   assert.equal(statusEvents.length, 6);
@@ -67,8 +69,8 @@ test("a member that is promoted between two passes was admitted and promoted, to
   life.world.editSpec({ replicas: 4 });
   run(life, 10, 20);
   const [admitted, promoted, ...more] = reported(life).filter((text) => text.startsWith("Member"));
-  assert.match(admitted ?? "", /^MemberAdmitted: demo-3 \(node \d+\) is admitted as a learner$/);
-  assert.match(promoted ?? "", /^MemberPromoted: demo-3 \(node \d+\) has caught up, .*: voter 4$/);
+  assert.match(admitted ?? "", /^MemberAdmitted: demo-3 \(node \d+\) was added as a learner$/);
+  assert.match(promoted ?? "", /^MemberPromoted: demo-3 \(node \d+\) was promoted.*voters: 4$/);
   assert.deepEqual(more, []);
 });
 
@@ -92,7 +94,7 @@ test("a roll costs one election, restarts the leader last and never two at a tim
   assert.equal(life.world.store.term, term + 1);
   assert.equal(life.world.restartsByUs, 3);
   const restarts = statusEvents.filter((text) => text.startsWith("RestartingPod"));
-  assert.match(restarts[2] ?? "", /restarts demo-0$/);
+  assert.match(restarts[2] ?? "", /restarting demo-0$/);
   assert.deepEqual(reasons(statusEvents), [
     ...["RollStarted", "RestartingPod", "TransferringLeadership", "LeaderChanged", "RollDone"],
   ]);
@@ -153,7 +155,7 @@ test("zero replicas stop the nodes and keep members and claims; three bring them
   );
 });
 
-test("a lost quorum is told with numbers and a command, is not acted on, and regained", () => {
+test("a lost quorum is reported with numbers and a command, is not acted on, and regained", () => {
   const life = begin();
   reported(life);
   const { kubernetes } = life.world;
@@ -166,7 +168,7 @@ test("a lost quorum is told with numbers and a command, is not acted on, and reg
   assert.equal(condition(life, "Degraded"), "True QuorumLost");
   const lost = reported(life).filter((text) => text.startsWith("QuorumLost"));
   assert.equal(lost.length, 1);
-  assert.match(lost[0] ?? "", /1 of 3 voters take part, 2 are needed; .*kubectl -n test get pods/);
+  assert.match(lost[0] ?? "", /1 of 3 voters respond, 2 are needed; .*kubectl -n test get pods/);
   assert.equal(life.operator.actions, actions);
   for (const name of kubernetes.nodes.keys()) kubernetes.nodes.set(name, null);
   run(life, 20);
@@ -201,7 +203,7 @@ test("a store whose nodes are all blank again is not made again: its data are lo
   assert.equal(reported(life).filter((text) => text.startsWith("DataLost")).length, 1);
 });
 
-test("a paused cluster is looked at and told of, and not changed", () => {
+test("a paused cluster is observed and reported, and not changed", () => {
   const life = begin();
   life.world.editSpec({ paused: true, replicas: 5, image: "kv:2" });
   const { actions } = life.operator;

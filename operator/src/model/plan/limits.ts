@@ -1,18 +1,18 @@
-/** How long the planner waits for what, and how far behind still counts as caught up. */
+/** The planner's timeouts, grace periods and lag thresholds. */
 
 /** Entries behind the leader: the node's default for promoting a learner (`promotionGapMax`). */
 export const CAUGHT_UP_LAG_MAX = 100;
-/** A member counts as lagging above this: so far behind it would hold up a failover. */
+/** A member that is more entries behind than this is lagging, and would delay a failover. */
 export const LAGGING_LAG_MIN = 10_000;
-/** A pod that is not ready for so long hangs, also when it names no problem. */
+/** A pod that isn't ready after this time is stuck, even if it reports no problem. */
 export const STUCK_AFTER_MS = 120_000;
-/** A new pod may be looked at before its claim is there: the scheduler tries again by itself. */
+/** The scheduler may see a new pod before its claim, and retries within this time. */
 export const UNSCHEDULED_AFTER_MS = 10_000;
-/** A member that is away for less is being restarted: no reason to call the cluster degraded. */
+/** A member that is down for less time counts as restarting, not as degraded. */
 export const DEGRADED_AFTER_MS = 60_000;
 /**
- * The time for which a member has been missing is recorded in steps: each one is a write of the
- * status, and the longest is what counts of a time in which the operator didn't look.
+ * A member's missing time is recorded in steps, because each step writes the status. A gap between
+ * two passes counts for at most the maximum step.
  */
 export const MISSING_STEP_MS = 10_000;
 export const MISSING_STEP_MS_MAX = 60_000;
@@ -44,7 +44,7 @@ export const READY_PODS_WAIT_MS = 300_000;
 /** Replacements are counted over this window. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 
-/** Look again after so long: something was done, is awaited, is wrong, or all is well. */
+/** Delay until the next pass, by the outcome of this one. */
 export const requeueMs = {
   acted: 1_000,
   waiting: 2_000,

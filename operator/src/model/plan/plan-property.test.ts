@@ -63,7 +63,7 @@ function settle({ world, operator }: Life, plan: Planner): void {
       next.status.conditions?.some(({ message }) => message.includes(text)) === true;
     // The user follows the advice: a single node whose claim was deleted can't be replaced.
     if (says("Set spec.replicas to 3")) world.editSpec({ replicas: 3 });
-    world.tick(says("within 24 h") ? 4 * 3_600_000 : 10_000);
+    world.tick(says("in the last 24 h") ? 4 * 3_600_000 : 10_000);
   }
   assert.fail(`not settled: ${describe(world)}`);
 }

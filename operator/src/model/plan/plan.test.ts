@@ -8,7 +8,7 @@ import type { Observed, ObservedSecret } from "../observed.ts";
 import type { Action } from "./action.ts";
 import { plan } from "./plan.ts";
 
-/** What is seen after Kubernetes' part of a plan was carried out to the letter. */
+/** What is seen after Kubernetes' part of a plan was executed exactly. */
 function execute(observed: Observed, actions: readonly Action[]): Observed {
   const children = new Map<string, KubeObject>(observed.children);
   const secrets = new Map<string, ObservedSecret>(observed.secrets);
@@ -123,14 +123,14 @@ test("a KVCluster that is being deleted is left to the garbage collector", () =>
   assert.deepEqual([actions, events, status], [[], [], cluster.status]);
 });
 
-test("before the nodes were asked, nothing is told as an Event", () => {
+test("before the nodes were asked, nothing is reported as an Event", () => {
   const first = settled();
   const { status } = plan(first, defaults);
   const unasked = { ...first, cluster: { ...first.cluster, status }, nodes: [] };
   assert.deepEqual(plan(unasked, defaults).statusEvents, []);
 });
 
-test("a fault of a Secret makes the cluster Degraded and says what to do", () => {
+test("an invalid Secret makes the cluster Degraded and says what to do", () => {
   const first = settled();
   const [name = "", secret] = [...first.secrets][0] ?? [];
   assert.ok(secret);

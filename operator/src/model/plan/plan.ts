@@ -1,7 +1,7 @@
 /**
- * The pure decision of a pass: from what was observed to the next safe actions. Kubernetes' objects
- * are put right first; then the first step that can act does. At most one action changes the store,
- * and it is the last.
+ * The planner: a pure function from an observation to the next safe actions. Kubernetes objects are
+ * reconciled first. Then the first step that can act does (steps/steps.ts). At most one action
+ * changes the store, and it comes last.
  */
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
@@ -16,11 +16,15 @@ import { statusEventsOf } from "./status/events.ts";
 import { statusOf } from "./status/status.ts";
 import { runSteps } from "./steps/steps.ts";
 
+/**
+ * Decides the next actions and the status of one KVCluster. Pure: the same input gives the same
+ * plan. A paused cluster gets a status but no actions.
+ */
 export function plan(observed: Observed, defaults: OperatorDefaults): Plan {
   return createPlanner(planOwnChildren)(observed, defaults);
 }
 
-/** @param planChildren puts the Kubernetes objects right; tests give a simpler one */
+/** @param planChildren reconciles the Kubernetes objects; tests pass a simpler one */
 export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
@@ -47,7 +51,7 @@ export function createPlanner(
     const current = withoutStaleRevision(facts, touchesStatefulSet(children.actions));
     const outcome = runSteps(current);
     const status = statusOf(facts, { outcome, children, image: imageToKeep(image, current) });
-    // Before the nodes were asked, everything looks unreachable: nothing to tell of.
+    // Before the nodes are queried, they all appear unreachable, so no Events are recorded.
     const statusEvents = facts.hasQueriedNodes ? statusEventsOf(facts, status, outcome) : [];
     const acts: readonly Action[] = outcome.act?.actions ?? [];
     const requests = planRequests(facts, observed.restores);
@@ -83,7 +87,7 @@ function hasStore({ clusterId, inheritedId }: Facts): boolean {
   return clusterId !== null || inheritedId !== null;
 }
 
-/** One that never ran is forgotten when it is taken out of the spec: it may have been a typo. */
+/** The image to record in the status. One that never ran isn't recorded: it may be a typo. */
 function imageToKeep(image: string, facts: Facts): string {
   const { cluster, instances, updateRevision } = facts;
   const runs = instances.some(

@@ -85,7 +85,7 @@ test("deleted children are made again while clients write", { timeout: 300_000 }
   const { elections, stats } = await underLoad(stage(), store(), {
     act: async () => {
       for (const { path } of children()) {
-        // Whoever deletes the client Service cuts the clients off, by his own hand.
+        // Deleting the client Service cuts the clients off.
         if (path.endsWith("/services/kv")) continue;
         const item = await stage().kube.get(path);
         await stage().kube.text(path, { method: "DELETE" });
@@ -154,8 +154,8 @@ test("a deleted peer secret is reported, and restored from a pod", {
       `Degraded is ${wanted}: ${text}`,
       async () => {
         const { status, message = "" } = (await store().condition("Degraded")) ?? {};
-        const isTold = status === wanted && message.includes(text);
-        return isTold || new NotYet(`${status}: ${message}`);
+        const isReported = status === wanted && message.includes(text);
+        return isReported || new NotYet(`${status}: ${message}`);
       },
       { withinMs: REPAIR_MS },
     );
@@ -167,7 +167,7 @@ test("a deleted peer secret is reported, and restored from a pod", {
   const secret = await kubectl("exec", "kv-0", "-c", "node", "--", "cat", file);
   await kubectl("create", "secret", "generic", "kv-peer", `--from-literal=peer-secret=${secret}`);
   await kubectl("label", "secret", "kv-peer", "kvcluster.io/cluster=kv");
-  await isDegraded("False", "nothing is wrong");
+  await isDegraded("False", "no problems found");
   await store().settles();
   assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });

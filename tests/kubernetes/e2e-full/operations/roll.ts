@@ -10,7 +10,7 @@ test("kubectl rollout restart restarts every pod", { timeout: 480_000 }, async (
   const pods = await store().uids();
   const { kube, namespace, name } = store();
   await kube.kubectl(["-n", namespace, "rollout", "restart", `statefulset/${name}`]);
-  await store().areMadeAnew(pods);
+  await store().areRecreated(pods);
   await store().settles();
 });
 
@@ -48,8 +48,8 @@ test("a roll to an image that cannot start stops at the first pod and says why",
       await becomes(
         "the status says what is wrong",
         async () => {
-          const told = JSON.stringify((await store().status()).conditions);
-          return /ImagePull|ErrImage|no-such-tag/.test(told) || new NotYet(told);
+          const reported = JSON.stringify((await store().status()).conditions);
+          return /ImagePull|ErrImage|no-such-tag/.test(reported) || new NotYet(reported);
         },
         { withinMs: 120_000 },
       );

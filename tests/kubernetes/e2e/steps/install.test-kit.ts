@@ -51,9 +51,11 @@ export async function createSample(reader: Reader, store: Store): Promise<number
   const settled = await becomes(
     "kubectl names the pod that leads",
     async () => {
-      const told = columns(await reader.type(["kubectl get kvc"]));
+      const reported = columns(await reader.type(["kubectl get kvc"]));
       const { pod } = await store.leader();
-      return told["LEADER"] === pod ? told : new NotYet(`${told["LEADER"]} is told, ${pod} leads`);
+      return reported["LEADER"] === pod
+        ? reported
+        : new NotYet(`${reported["LEADER"]} is told, ${pod} leads`);
     },
     { withinMs: 60_000, everyMs: 2_000 },
   );

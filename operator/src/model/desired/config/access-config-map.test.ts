@@ -23,7 +23,7 @@ test("no keys are handed out that nobody asked for", () => {
   assert.deepEqual(Object.keys(map["data"] as object), ["policies.yaml"]);
 });
 
-test("an API server that does not answer takes no keys away from the nodes", () => {
+test("an API server that does not respond takes no keys away from the nodes", () => {
   const inputs = inputsWith({}, { issuer });
   assert.deepEqual(knownIssuer(settled(inputs, { issuer: silent })), issuer);
   const other = { ...issuer, jwks: '{"keys":[8]}' };
@@ -57,10 +57,10 @@ test("what was never known stays unknown", () => {
   assert.deepEqual(knownIssuer(settled(inputs, { children: new Map() })), silent);
 });
 
-test("it is told when applications cannot be let in, and only then", () => {
+test("it is reported when applications cannot be let in, and only then", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(issuerErrors(settled(inputs)), [
-    "service-account tokens are rejected, for the API server's keys are unknown: no response",
+    "service-account tokens are rejected because the API server's keys are unknown: no response",
   ]);
   assert.deepEqual(issuerErrors(settled(inputsWith({}, { issuer }), { issuer: silent })), []);
   const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer: silent });

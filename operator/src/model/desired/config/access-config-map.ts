@@ -31,8 +31,8 @@ export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
 }
 
 /**
- * The issuers as they were just found, and as the nodes were last told. Taking one away because its
- * API server did not answer would restart every node and lock applications out.
+ * The issuers that were just discovered, plus those that the nodes already have. Removing one
+ * because its API server didn't respond would restart every node and lock applications out.
  */
 export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView {
   if (issuer.type === "known" && issuer.isPartial !== true) return issuer;
@@ -44,7 +44,7 @@ export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView
   if (issuer.type === "known") {
     const unseen = issuers.filter((one) => !issuer.issuers.includes(one));
     if (unseen.length === 0) return issuer;
-    // Nobody knows whose key is whose, so all of them stay until each issuer was seen.
+    // Keys don't name their issuer, so all of them stay until every issuer has been seen.
     const keys = new Set([...keysIn(issuer.jwks), ...keysIn(jwks)]);
     return {
       ...issuer,
@@ -67,11 +67,11 @@ function keysIn(jwks: unknown): readonly string[] {
   }
 }
 
-/** Told when applications cannot be let in by their service accounts, with why. */
+/** Why service-account tokens can't be verified, if that is so. */
 export function issuerErrors(observed: Observed): readonly string[] {
   const issuer = knownIssuer(observed);
   if (!observed.cluster.spec.auth.serviceAccountTokens || issuer.type === "known") return [];
   return [
-    `service-account tokens are rejected, for the API server's keys are unknown: ${issuer.why}`,
+    `service-account tokens are rejected because the API server's keys are unknown: ${issuer.why}`,
   ];
 }

@@ -1,6 +1,6 @@
 /**
- * What a node is told in its configuration file: everything that is the same for all nodes of the
- * cluster (docs/reference/configuration.md). Name and addresses come from the pod's environment.
+ * The nodes' configuration file, with the settings that are the same for all of them
+ * (docs/reference/configuration.md). A node's name and addresses come from its environment.
  */
 import { KEY_BYTES_MAX_MAX } from "../../api/settings-schema.ts";
 import type { IssuerSpec, KVCluster, SettingsSpec } from "../../api/types.ts";
@@ -26,7 +26,7 @@ interface AuthKey {
   readonly audiences: readonly string[];
   readonly consoleClientId?: string;
   readonly grants: "trusted" | "policies";
-  /** A node starts without it: whoever publishes it must not be able to stop the store. */
+  /** A node starts without it: its publisher must not be able to stop the store. */
   readonly optional?: boolean;
 }
 

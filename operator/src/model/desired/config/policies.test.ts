@@ -99,7 +99,7 @@ test("the three ways to be meant add up, under names that stay unique", () => {
   assert.deepEqual(names, ["app/service-accounts", "app/namespaces", "app/claims"]);
 });
 
-test("the limits of a policy hold for everybody whom it names", () => {
+test("the limits of a policy hold for every client that it names", () => {
   const limits = { requestsPerSecond: 5, watches: 2 };
   const whom = { serviceAccounts: [{ name: "web" }], namespaces: ["batch"] };
   const auth = {
@@ -116,7 +116,7 @@ test("the limits of a policy hold for everybody whom it names", () => {
   }
 });
 
-test("a policy that nodes would reject is left out and told, and the others work on", () => {
+test("a policy that nodes would reject is left out and reported, and the others work on", () => {
   const grants = [{ prefix: "p/", verbs: ["read"] }];
   const good = { name: "good", namespaces: ["shop"], grants };
   const bad: readonly (readonly [RegExp, object])[] = [
@@ -130,7 +130,7 @@ test("a policy that nodes would reject is left out and told, and the others work
     const reported = policyErrors(inputsWith({ auth }).cluster);
     assert.equal(reported.length, 1);
     assert.match(reported[0] ?? "", error);
-    assert.match(reported[0] ?? "", /^policy bad is left out: /);
+    assert.match(reported[0] ?? "", /^policy bad is ignored: /);
   }
   const longest = [{ prefix: "ü".repeat(2048), verbs: ["read"] }];
   const full = { policies: [{ ...good, grants: longest }] };

@@ -27,19 +27,19 @@ function bytesOf(text: string): number {
 
 const prefixError = `a prefix is not UTF-8 or has more than ${PREFIX_BYTES_MAX} bytes: shorten it`;
 
-export function hasUsablePrefix({ prefix }: { readonly prefix: string }): boolean {
+function hasUsablePrefix({ prefix }: { readonly prefix: string }): boolean {
   return prefix.isWellFormed() && bytesOf(prefix) <= PREFIX_BYTES_MAX;
 }
 
-/** What is wrong with a policy, in words that say what to do; null: nothing. */
+/** What is wrong with a policy, with the remedy; null: nothing. */
 export function policyError({ grants, claims }: PolicySpec): string | null {
   if (!grants.every(hasUsablePrefix)) return prefixError;
   const names = Object.keys(claims?.match ?? {});
   if (names.some((name) => name.split(".").length > CLAIM_PARTS_MAX)) {
-    return `a claim has more than ${CLAIM_PARTS_MAX} parts: name one nearer to the top`;
+    return `a claim has more than ${CLAIM_PARTS_MAX} parts: use a less nested claim`;
   }
   if (names.some((name) => name.length > CLAIM_CHARACTERS_MAX)) {
-    return `a claim's name has more than ${CLAIM_CHARACTERS_MAX} characters: name another`;
+    return `a claim's name has more than ${CLAIM_CHARACTERS_MAX} characters: use another claim`;
   }
   return claims?.issuer?.endsWith("*") === true ? "an issuer ends in *: name it exactly" : null;
 }
@@ -49,9 +49,9 @@ export function policyErrors({ spec }: KVCluster): readonly string[] {
   return [
     ...spec.auth.policies.flatMap((policy) => {
       const error = policyError(policy);
-      return error === null ? [] : [`policy ${policy.name} is left out: ${error}`];
+      return error === null ? [] : [`policy ${policy.name} is ignored: ${error}`];
     }),
-    ...(spec.auth.quotas.every(hasUsablePrefix) ? [] : [`a quota is left out: ${prefixError}`]),
+    ...(spec.auth.quotas.every(hasUsablePrefix) ? [] : [`a quota is ignored: ${prefixError}`]),
   ];
 }
 

@@ -1,9 +1,10 @@
 /** What an alert is, and how it becomes a rule of Prometheus. */
 import type { Json, JsonObject } from "../../api/json.ts";
 
-/** `critical`: the store does not serve or is about to lose something; somebody is woken. */
+/** `critical`: the store does not serve or is about to lose something; it should page. */
 export type Severity = "critical" | "warning";
 
+/** A Prometheus alerting rule. Each has a runbook in docs/operations/runbooks. */
 export interface Alert {
   /** Also the name of its runbook. */
   readonly name: string;
@@ -33,7 +34,7 @@ function runbookAnnotation(alert: string, runbookBaseUrl: string): JsonObject {
     : { runbook_url: `${runbookBaseUrl.replace(/\/+$/, "")}/${alert}.md` };
 }
 
-export function alertingRule(alert: Alert, runbookBaseUrl: string): JsonObject {
+function alertingRule(alert: Alert, runbookBaseUrl: string): JsonObject {
   return {
     alert: alert.name,
     expr: alert.expression,

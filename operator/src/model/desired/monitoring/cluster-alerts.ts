@@ -15,7 +15,7 @@ function voters(of: Series): string {
   return `max(${of("kvcluster_members", 'role="voter"')})`;
 }
 
-/** Only for a cluster with a ServiceMonitor of ours: without stats, it would fire forever. */
+/** Only for a cluster with a ServiceMonitor of ours: without metrics, it would fire forever. */
 export const ABSENCE_ALERT = "KVClusterAbsent";
 
 function leaderAlerts(cluster: KVCluster): Alert[] {
@@ -27,28 +27,28 @@ function leaderAlerts(cluster: KVCluster): Alert[] {
       severity: "critical",
       expression: `absent(${of("up")} == 1)`,
       after: "5m",
-      summary: `Prometheus gets no stats from any node of ${title}.`,
+      summary: `Prometheus can't scrape any node of ${title}.`,
       description:
-        "All nodes are away, or they are not scraped. While this lasts no other alert of this " +
-        "KVCluster can fire.",
+        "Either all nodes are down or the scrape configuration is wrong. Meanwhile, no other " +
+        "alert of this KVCluster can fire.",
     },
     {
       name: "KVClusterNoLeader",
       severity: "critical",
       expression: `max(${of("kvcluster_has_leader")}) == 0`,
       after: "1m",
-      summary: `${title} has no leader: it serves neither writes nor linearizable reads.`,
-      description: "No node knows a leader. Most often a majority of the voters is away.",
+      summary: `${title} has no leader. Writes and linearizable reads fail.`,
+      description: "No node knows a leader. Usually, a majority of the voters is down.",
     },
     {
       name: "KVClusterElectionStorm",
       severity: "warning",
       expression: `max(increase(${of("kvcluster_leader_changes_total")}[15m])) >= 4`,
       after: "0s",
-      summary: `${title} changes its leader again and again.`,
+      summary: `${title} has frequent leader changes.`,
       description:
-        "A node saw about {{ $value | humanize }} changes of leader in 15 minutes. Each keeps " +
-        "writes waiting; a rolling update makes one.",
+        "A node saw about {{ $value | humanize }} leader changes in 15 minutes. Each one delays " +
+        "writes. A rolling update causes only one.",
     },
   ];
 }
@@ -62,10 +62,10 @@ function quorumAlert(cluster: KVCluster): Alert {
     severity: "critical",
     expression: `(${few}) and (${none})`,
     after: "5m",
-    summary: `${titleOf(cluster)} cannot bear the loss of another node.`,
+    summary: `${titleOf(cluster)} can't tolerate another node failure.`,
     description:
-      "Only {{ $value | humanize }} voters serve, which is the majority at best. One more that " +
-      "goes stops the store.",
+      "Only {{ $value | humanize }} voters are ready. If one more fails, the store has no " +
+      "quorum.",
   };
 }
 
@@ -82,25 +82,25 @@ function memberAlerts(cluster: KVCluster): Alert[] {
       severity: "warning",
       expression: `${active} == 0`,
       after: "5m",
-      summary: `The leader of ${title} does not reach {{ $labels.peer }}.`,
-      description: "The member has not answered the leader for an election timeout or longer.",
+      summary: `The leader of ${title} can't reach {{ $labels.peer }}.`,
+      description: "The member hasn't responded to the leader for at least an election timeout.",
     },
     {
       name: "KVClusterMemberLagging",
       severity: "warning",
       expression: `(${lag} > ${lagMax}) and on (peer) (${active} == 1)`,
       after: "10m",
-      summary: `{{ $labels.peer }} of ${title} does not keep up.`,
+      summary: `{{ $labels.peer }} of ${title} is lagging behind the leader.`,
       description:
-        `It lacks {{ $value | humanize }} log entries (more than ${lagMax}). It is of no use if ` +
-        "another node is lost, and when the log is trimmed it needs a whole snapshot.",
+        `It is {{ $value | humanize }} log entries behind (threshold: ${lagMax}). Writes wait ` +
+        "for it if another node fails, and it needs a snapshot once the log is truncated.",
     },
     {
       name: "KVClusterMemberCorrupt",
       severity: "critical",
       expression: `${of("kvcluster_corrupt")} == 1`,
       after: "0s",
-      summary: `{{ $labels.pod }} of ${title} is corrupt and serves nothing.`,
+      summary: `{{ $labels.pod }} of ${title} is corrupt and has stopped serving.`,
       description: "Its state has diverged from the others', or its disk is damaged.",
     },
     {
@@ -110,16 +110,16 @@ function memberAlerts(cluster: KVCluster): Alert[] {
       after: "0s",
       summary: `The nodes of ${title} hold different data, and no majority shows which is right.`,
       description:
-        "All nodes still serve, so clients can read different values. The leader's log lists who " +
-        "holds what.",
+        "All nodes still serve, so clients can read different values. The leader's log lists " +
+        "each node's hash.",
     },
     {
       name: "KVClusterMemberIncompatible",
       severity: "warning",
       expression: `${of("kvcluster_incompatible")} == 1`,
       after: "5m",
-      summary: `{{ $labels.pod }} of ${title} is older than its data and serves nothing.`,
-      description: "Its data is whole. It needs the image that the other nodes had before.",
+      summary: `{{ $labels.pod }} of ${title} runs a version that can't read its data.`,
+      description: "It has stopped serving. Its data is intact. Upgrade it to the newer image.",
     },
   ];
 }
@@ -141,8 +141,8 @@ function diskAlerts(cluster: KVCluster): Alert[] {
       after: "30m",
       summary: `The volume of {{ $labels.pod }} of ${title} will be full within a day.`,
       description:
-        "{{ $value | humanizePercentage }} is free, and at the pace of the last six hours it is " +
-        "used up within 24 hours.",
+        "{{ $value | humanizePercentage }} is free, and at the rate of the last six hours it " +
+        "will be used up within 24 hours.",
     },
     {
       name: "KVClusterDiskAlmostFull",
@@ -151,8 +151,8 @@ function diskAlerts(cluster: KVCluster): Alert[] {
       after: "5m",
       summary: `The volume of {{ $labels.pod }} of ${title} is almost full.`,
       description:
-        "{{ $value | humanizePercentage }} is free. At the reserve the node rejects writes " +
-        "(OVERLOADED); deletes, compaction and reads go on.",
+        "{{ $value | humanizePercentage }} is free. Once only the reserve is left, the node " +
+        "rejects puts (OVERLOADED). Deletes, compaction and reads still work.",
     },
   ];
 }
@@ -175,7 +175,7 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
       after: "10m",
       summary: `The disk of {{ $labels.pod }} of ${title} is slow.`,
       description:
-        "One in a hundred syncs of the log takes {{ $value | humanizeDuration }} or longer. " +
+        "The 99th percentile of log fsync durations is {{ $value | humanizeDuration }}. " +
         "Every write waits for a majority of the disks.",
     },
     {
@@ -183,18 +183,16 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
       severity: "warning",
       expression: `${p99(of("kvcluster_http_request_duration_seconds_bucket", writes))} > 0.5`,
       after: "10m",
-      summary: `Writes through {{ $labels.pod }} of ${title} take long.`,
-      description:
-        "One in a hundred takes {{ $value | humanizeDuration }} or longer from the request to " +
-        "its response, which comes after the commit.",
+      summary: `Writes through {{ $labels.pod }} of ${title} are slow.`,
+      description: "The 99th percentile of write latency is {{ $value | humanizeDuration }}.",
     },
     {
       name: "KVClusterWritesFailing",
       severity: "warning",
       expression: `${failed} / (${failed} + ${accepted}) > 0.05`,
       after: "10m",
-      summary: `${title} rejects writes or does not respond to them in time.`,
-      description: "{{ $value | humanizePercentage }} of the proposals of clients failed.",
+      summary: `Writes to ${title} are failing or timing out.`,
+      description: "{{ $value | humanizePercentage }} of client proposals failed.",
     },
   ];
 }
@@ -214,8 +212,8 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
       severity: "warning",
       expression: `${of("kvcluster_keyring_stale")} == 1`,
       after: "5m",
-      summary: `{{ $labels.pod }} of ${title} rejects its key ring file.`,
-      description: "It goes on with the former key ring and will not start with this file.",
+      summary: `{{ $labels.pod }} of ${title} can't load its key ring file.`,
+      description: "It keeps using the previous key ring, and would fail to restart.",
     },
     {
       name: "KVClusterKeyRingsDiffer",
@@ -224,26 +222,26 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
       after: "30m",
       summary: `The key rings of ${title} name different active keys.`,
       description:
-        "{{ $value }} keys are active, so the rotation waits. It lasts as long as the Secret " +
-        "needs to reach every pod.",
+        "{{ $value }} keys are active, so the rotation waits. It continues once the " +
+        "updated Secret has reached every pod.",
     },
     {
       name: "KVClusterValuesUnreadable",
       severity: "critical",
       expression: `increase(${of("kvcluster_decryption_failures_total")}[15m]) > 0`,
       after: "0s",
-      summary: `{{ $labels.pod }} of ${title} cannot decrypt values that are stored.`,
+      summary: `{{ $labels.pod }} of ${title} can't decrypt stored values.`,
       description:
-        "About {{ $value | humanize }} reads in 15 minutes met a value that is damaged or whose " +
-        "key is not in the key ring.",
+        "About {{ $value | humanize }} reads in 15 minutes found a value that is damaged or " +
+        "whose key is not in the key ring.",
     },
     {
       name: "KVClusterAccessFilesStale",
       severity: "warning",
       expression: `${of("kvcluster_auth_files_stale")} == 1`,
       after: "5m",
-      summary: `{{ $labels.pod }} of ${title} rejects its {{ $labels.source }} file.`,
-      description: "It goes on with the former content: new rights or keys are not in force.",
+      summary: `{{ $labels.pod }} of ${title} can't load its {{ $labels.source }} file.`,
+      description: "It keeps using the previous version, so new policies or keys don't apply.",
     },
     {
       name: "KVClusterCertificateExpiring",
@@ -270,7 +268,7 @@ export function auditAlerts(cluster: KVCluster): readonly Alert[] {
       after: "1m",
       summary: `{{ $labels.pod }} of ${title} can't write its audit log.`,
       description:
-        "Soon it leaves out what clients do, or rejects writes, depending on " +
+        "It will soon drop audit entries or reject writes, depending on " +
         "spec.settings.audit.whenFull.",
     },
     {
@@ -279,7 +277,7 @@ export function auditAlerts(cluster: KVCluster): readonly Alert[] {
       expression: `increase(${of("kvcluster_audit_entries_lost_total")}[15m]) > 0`,
       after: "0s",
       summary: `The audit log of {{ $labels.pod }} of ${title} has gaps.`,
-      description: "About {{ $value | humanize }} entries found no room within 15 minutes.",
+      description: "About {{ $value | humanize }} entries were dropped in the last 15 minutes.",
     },
   ];
 }

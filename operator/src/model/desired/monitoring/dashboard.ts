@@ -71,13 +71,13 @@ function health(of: Series): Row {
       metric("Ready nodes", "Nodes that serve linearizable reads.", [
         { expression: `sum(${of("kvcluster_ready")})`, legend: "ready" },
       ]),
-      metric("Voters", "Voters in the configuration in force; a majority of them must be up.", [
+      metric("Voters", "Voters in the current configuration. A majority must be up.", [
         { expression: `max(${of("kvcluster_members", 'role="voter"')})`, legend: "voters" },
       ]),
-      metric("Leader", "The node that leads, by name.", [
+      metric("Leader", "Name of the current leader.", [
         perPod(`${of("kvcluster_is_leader")} == 1`),
       ]),
-      metric("Keys", "Keys that exist.", [
+      metric("Keys", "Number of keys.", [
         { expression: `max(${of("kvcluster_keys")})`, legend: "keys" },
       ]),
     ],
@@ -88,13 +88,13 @@ function requests(of: Series): Row {
   return {
     title: "Requests",
     panels: [
-      perSecond("Requests by result", "Finished HTTP requests by the code of their response.", [
+      perSecond("Requests by result", "Completed HTTP requests by status code.", [
         {
           expression: `sum by (code) (${rate(of("kvcluster_http_requests_total"))})`,
           legend: "{{code}}",
         },
       ]),
-      seconds("Duration of requests, p99", "One in a hundred takes longer, by method.", [
+      seconds("Request duration, p99", "The 99th percentile, by method.", [
         {
           expression: quantile(
             0.99,
@@ -105,14 +105,14 @@ function requests(of: Series): Row {
           legend: "{{method}}",
         },
       ]),
-      count("Proposals", "Writes that the leader appended and those that failed, a second.", [
+      count("Proposals", "Accepted and failed proposals per second.", [
         {
           expression: `sum(${rate(of("kvcluster_proposals_accepted_total"))})`,
           legend: "accepted",
         },
         { expression: `sum(${rate(of("kvcluster_proposals_failed_total"))})`, legend: "failed" },
       ]),
-      perSecond("Rejected by access control", "Requests without a right, by reason.", [
+      perSecond("Rejected by access control", "Denied requests, by reason.", [
         {
           expression: `sum by (reason) (${rate(of("kvcluster_auth_failures_total"))})`,
           legend: "{{reason}}",
@@ -126,20 +126,16 @@ function leases(of: Series): Row {
   return {
     title: "Leases",
     panels: [
-      count("Leases", "Leases that exist; locks and elections have one, too.", [
+      count("Leases", "Number of leases, including those of locks and elections.", [
         { expression: `max(${of("kvcluster_leases")})`, legend: "leases" },
       ]),
-      count(
-        "Leases that end",
-        "Leases that nobody renewed, and those that were revoked, a second.",
-        [
-          {
-            expression: `max by (reason) (${rate(of("kvcluster_leases_ended_total"))})`,
-            legend: "{{reason}}",
-          },
-        ],
-      ),
-      count("Renewals", "Renewals of leases that the leader responds, a second.", [
+      count("Ended leases", "Expired and revoked leases per second.", [
+        {
+          expression: `max by (reason) (${rate(of("kvcluster_leases_ended_total"))})`,
+          legend: "{{reason}}",
+        },
+      ]),
+      count("Renewals", "Lease renewals that the leader handles per second.", [
         { expression: `sum(${rate(of("kvcluster_lease_renewals_total"))})`, legend: "renewals" },
       ]),
     ],
@@ -150,10 +146,10 @@ function consensus(of: Series): Row {
   return {
     title: "Consensus",
     panels: [
-      count("Lag of members", "Log entries that a member lacks, as the leader knows.", [
+      count("Member lag", "Log entries that each member is behind the leader.", [
         perPeer(`max by (peer) (${of("kvcluster_peer_lag_entries")})`),
       ]),
-      count("Changes of leader", "As each node has seen them, within five minutes.", [
+      count("Leader changes", "Seen by each node in the last five minutes.", [
         perPod(`increase(${of("kvcluster_leader_changes_total")}[5m])`),
       ]),
       seconds("Round trip to members", "The slowest node's latest ping to a member.", [
@@ -172,13 +168,13 @@ function storage(of: Series): Row {
   return {
     title: "Storage",
     panels: [
-      seconds("Sync of the log, p99", "Every write waits for a majority of these.", [
+      seconds("Log fsync, p99", "Every write waits for a majority of these.", [
         perPod(quantile(0.99, "pod", of("kvcluster_log_sync_duration_seconds_bucket"))),
       ]),
       seconds("Apply, p99", "Applying a batch of committed entries.", [
         perPod(quantile(0.99, "pod", of("kvcluster_apply_duration_seconds_bucket"))),
       ]),
-      share("Free on the volume", "Share of the volume that is free.", [
+      share("Free disk space", "Share of the volume that is free.", [
         perPod(`${of("kvcluster_disk_free_bytes")} / ${of("kvcluster_disk_size_bytes")}`),
       ]),
       bytes("Size of state and log", "On disk, for each node.", [
@@ -195,22 +191,18 @@ function processes(of: Series): Row {
     panels: [
       bytes("Memory", "Resident memory.", [perPod(of("process_resident_memory_bytes"))]),
       count("CPU", "Cores in use.", [perPod(rate(of("process_cpu_seconds_total")))]),
-      seconds("Event-loop lag, p99", "The loop must turn many times in an election timeout.", [
+      seconds("Event-loop lag, p99", "Must stay well below the election timeout.", [
         perPod(of("nodejs_eventloop_lag_p99_seconds")),
       ]),
-      count(
-        "Snapshots",
-        "Whole states sent to members that lagged too far, and installed by them.",
-        [
-          { expression: of("kvcluster_snapshots_sent_total"), legend: "sent {{pod}}" },
-          { expression: of("kvcluster_snapshots_installed_total"), legend: "installed {{pod}}" },
-        ],
-      ),
+      count("Snapshots", "Snapshots sent to lagging members, and installed by them.", [
+        { expression: of("kvcluster_snapshots_sent_total"), legend: "sent {{pod}}" },
+        { expression: of("kvcluster_snapshots_installed_total"), legend: "installed {{pod}}" },
+      ]),
     ],
   };
 }
 
-export function dashboardRows(of: Series): readonly Row[] {
+function dashboardRows(of: Series): readonly Row[] {
   return [health(of), requests(of), leases(of), consensus(of), storage(of), processes(of)];
 }
 

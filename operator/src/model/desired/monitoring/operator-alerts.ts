@@ -15,10 +15,10 @@ export const operatorAlerts: readonly Alert[] = [
     severity: "warning",
     expression: "absent(kvcluster_operator_leader == 1)",
     after: "10m",
-    summary: "No operator of KVClusters is at work.",
+    summary: "No KVCluster operator is running.",
     description:
-      "No process holds the Lease, or none is scraped. Stores go on serving; nothing is " +
-      "repaired, scaled or rolled.",
+      "No process holds the Lease, or none is scraped. Stores keep serving, but nothing is " +
+      "repaired, scaled or updated.",
   },
   {
     name: "KVClusterOperatorNotReconciling",
@@ -27,17 +27,17 @@ export const operatorAlerts: readonly Alert[] = [
       "time() - max by (cluster_namespace, cluster) " +
       "(kvcluster_operator_cluster_last_success_timestamp_seconds) > 1800",
     after: "10m",
-    summary: `The operator gets nowhere with ${NAMED}.`,
-    description: "No pass over it has ended without a failure for half an hour or longer.",
+    summary: `The operator can't reconcile ${NAMED}.`,
+    description: "No reconciliation has succeeded for at least 30 minutes.",
   },
   {
     name: "KVClusterOperatorWatchStale",
     severity: "warning",
     expression: "max by (pod, kind) (kvcluster_operator_watch_contact_age_seconds) > 300",
     after: "5m",
-    summary: "The operator does not hear from the API server.",
+    summary: "The operator receives no updates from the API server.",
     description:
-      "The watch of {{ $labels.kind }} in {{ $labels.pod }} is silent for " +
+      "The watch of {{ $labels.kind }} in {{ $labels.pod }} has been silent for " +
       "{{ $value | humanizeDuration }}.",
   },
   {
@@ -63,7 +63,7 @@ export const operatorAlerts: readonly Alert[] = [
     expression: `${condition("Degraded")} == 1`,
     after: "15m",
     summary: `${NAMED} is degraded.`,
-    description: "The condition Degraded of the KVCluster is True; its message says why.",
+    description: "The condition Degraded of the KVCluster is True. Its message has the cause.",
   },
 ];
 

@@ -1,4 +1,4 @@
-/** How the series of one KVCluster are told from those of another. */
+/** PromQL selectors for the series of one KVCluster. */
 import type { KVCluster } from "../../api/types.ts";
 
 /** Label that the ServiceMonitor gives every series: the KVCluster's name. */

@@ -7,7 +7,7 @@ import type { JsonObject } from "../json.ts";
 import { schemeOf, tlsEnvironment } from "../tls.ts";
 import { volumeMounts } from "./volumes.ts";
 
-/** preStop's program in the image: hands leadership over, bounded, always exits 0. */
+/** The preStop hook. It transfers leadership within a time limit, and always exits with 0. */
 const preStopCommand = ["node", "/app/node/dist/pre-stop.js"];
 
 /**

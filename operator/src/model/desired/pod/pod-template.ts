@@ -30,7 +30,7 @@ const USER_ID = 10_001;
  * what is in flight (`timeouts.shutdownGraceMs`, 10 s) and closes the store. A node that is done is
  * gone at once; the rest is for a slow disk.
  */
-export const TERMINATION_GRACE_SECONDS = 60;
+const TERMINATION_GRACE_SECONDS = 60;
 
 const defaultSecurityContext: JsonObject = {
   runAsNonRoot: true,

@@ -162,18 +162,18 @@ function normalize(path: string): string {
  * Whether a mount of the user's would hide one of the operator's. It is then omitted and reported:
  * with another volume over its data directory, one node after the other would be replaced as lost.
  */
-export function hidesOwn({ mountPath }: NamedPiece): boolean {
+function hidesOwn({ mountPath }: NamedPiece): boolean {
   const path = normalize(String(mountPath));
   return ownDirectories.some((directory) => path === directory || path.startsWith(`${directory}/`));
 }
 
-/** The mounts that are left out, in words that say what to do. */
+/** The mounts that are left out, with the remedy. */
 export function mountErrors({ spec }: KVCluster): readonly string[] {
   return (spec.podTemplate.volumeMounts ?? [])
     .filter(hidesOwn)
     .map(
       ({ name, mountPath }) =>
         `spec.podTemplate.volumeMounts: ${name} at ${mountPath} would hide files of the node and ` +
-        `is left out: mount it outside of ${ownDirectories.join(" and ")}`,
+        `is ignored: mount it outside of ${ownDirectories.join(" and ")}`,
     );
 }

@@ -159,7 +159,7 @@ test("a headless Service that got an address is deleted, to be made again", () =
   ]);
 });
 
-test("an object that another controller owns is neither written nor deleted, and is told", () => {
+test("an object that another controller owns is reported, and never changed", () => {
   const [owner] = settled(plain).children.get("Service/store")?.metadata.ownerReferences ?? [];
   const other = inMetadata({ ownerReferences: [{ ...owner, uid: "other" }], labels: {} });
   const taken = withChild(settled(plain), "Service/store", other);
@@ -182,7 +182,9 @@ test("a child without an owner, left by a cluster of the same name, is taken ove
 test("what is switched off is deleted once, and only what we own", () => {
   const off = inputsWith({ networkPolicy: { enabled: false } });
   const before = settled(plain, { cluster: off.cluster });
-  assert.deepEqual(reported(plan(off, before)), ["deleteChild NetworkPolicy/store: switched off"]);
+  assert.deepEqual(reported(plan(off, before)), [
+    "deleteChild NetworkPolicy/store: disabled in the spec",
+  ]);
   assert.deepEqual(plan(off, settled(off)), []);
 });
 
@@ -192,7 +194,7 @@ test("a ServiceMonitor is deleted when switched off, unless its kind is gone wit
   const base = settled(off);
   const children = new Map(base.children).set("ServiceMonitor/store", monitor as KubeObject);
   const deleted = reported(plan(off, { ...base, children }));
-  assert.deepEqual(deleted, ["deleteChild ServiceMonitor/store: switched off"]);
+  assert.deepEqual(deleted, ["deleteChild ServiceMonitor/store: disabled in the spec"]);
   const capabilities = { serviceMonitor: false, prometheusRule: true };
   assert.deepEqual(plan(off, { ...base, children, capabilities }), []);
 });
@@ -238,7 +240,7 @@ test("a Secret of an earlier cluster of the name is kept from going with it", ()
   assert.deepEqual(reported(plan(plain, left)), ["setOwned Secret/store-peer false"]);
 });
 
-test("a Secret of the user's own is neither made nor owned; its absence is a fault", () => {
+test("a Secret of the user's own is neither made nor owned; its absence is an error", () => {
   const own = inputsWith({
     encryption: { secretName: "mine" },
     storage: { retention: { whenDeleted: "Delete" } },
@@ -246,7 +248,7 @@ test("a Secret of the user's own is neither made nor owned; its absence is a fau
   const observed = settled(own);
   assert.deepEqual(plan(own, observed), []);
   assert.deepEqual(secretErrors(observed), [
-    "Secret mine of spec.encryption.secretName does not exist: make it, key key-ring.json",
+    "Secret mine of spec.encryption.secretName is missing: create it with key key-ring.json",
   ]);
   const mine = { name: "mine", uid: "m", keys: ["key-ring.json"], isOwned: false, error: null };
   const there = { ...observed, secrets: new Map(observed.secrets).set("mine", mine) };
@@ -260,7 +262,7 @@ test("a Secret of the user's own is neither made nor owned; its absence is a fau
   assert.deepEqual(secretErrors({ ...there, secrets: broken }), ["Secret mine: no active key"]);
 });
 
-test("a key ring under which values are stored is never made again: its loss is told", () => {
+test("a key ring under which values are stored is never made again: its loss is reported", () => {
   const secrets = new Map(settled(plain).secrets);
   secrets.delete("store-keyring");
   secrets.delete("store-peer");
@@ -271,20 +273,20 @@ test("a key ring under which values are stored is never made again: its loss is 
   ]) {
     const lost = settled(plain, others);
     assert.ok(!reported(plan(plain, lost)).some((line) => line.includes("keyring")));
-    assert.match(secretErrors(lost)[0] ?? "", /^Secret store-keyring .* is gone: restore it/);
+    assert.match(secretErrors(lost)[0] ?? "", /^Secret store-keyring .* is missing: restore it/);
   }
   const begun = settled(plain, { secrets, claims: [claim({ phase: "Pending" })] });
   assert.equal(reported(plan(plain, begun)).length, 2);
   assert.deepEqual(secretErrors(begun), []);
 });
 
-test("a peer secret that nodes may hold is never made again: its loss is told", () => {
+test("a peer secret that nodes may hold is never made again: its loss is reported", () => {
   const secrets = new Map(settled(plain).secrets);
   secrets.delete("store-peer");
   const known = { ...plain.cluster, status: { clusterId: "c1" } };
   const lost = settled(plain, { secrets, cluster: known });
   assert.deepEqual(reported(plan(plain, lost)), []);
-  assert.match(secretErrors(lost)[0] ?? "", /^Secret store-peer, .* is gone: restore it/);
+  assert.match(secretErrors(lost)[0] ?? "", /^Secret store-peer, .* is missing: restore it/);
   // The ID is in the status some time after the nodes have begun, and in a cache still later.
   const started = settled(plain, { secrets, claims: [claim()] });
   assert.deepEqual(reported(plan(plain, started)), []);

@@ -49,7 +49,7 @@ export interface ChildrenPlan {
   readonly actions: readonly KubeAction[];
   /** Actions that only save the status. No condition waits for them. */
   readonly bookkeeping?: readonly KubeAction[];
-  /** What the operator cannot put right, in words that say what to do. */
+  /** Errors that only the user can fix. Each message explains how. */
   readonly errors: readonly string[];
   /** Objects that a mutating webhook changed as they were applied, with what it changed. */
   readonly mutated: readonly string[];
@@ -69,8 +69,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const { capabilities } = observed;
   const cluster = withVolumeSize(observed);
   const conflicts = nameConflicts(observed);
-  // No new node starts on what others have made. A store that lost its StatefulSet, or whose
-  // StatefulSet is made again, gets it all the same: without one, no pod comes back.
+  // No new node may start with objects that aren't ours. But a store whose StatefulSet was deleted
+  // or is being recreated still gets one, or no pod would come back.
   const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const caCerts = caCertsToPublish(observed);
@@ -156,7 +156,7 @@ export function foreignChildren(
 }
 
 /** Children that aren't as wanted, and won't be, because the API server changes what is applied. */
-export function mutatedChildren(
+function mutatedChildren(
   { children, mutations }: Observed,
   desired: readonly KubeObject[],
 ): readonly string[] {
@@ -181,7 +181,7 @@ function isDeleting({ metadata }: KubeObject): boolean {
 function planChild(observed: Observed, object: KubeObject): readonly KubeAction[] {
   const live = observed.children.get(childKey(object));
   if (live === undefined) return [{ type: "apply", object, isNew: true, why: "created" }];
-  // What is going must be gone before it can be made again: the next pass does it.
+  // An object that is being deleted is recreated in a later pass.
   if (isForeign(observed, live) || isDeleting(live)) return [];
   const differences = differencesFrom(object, live);
   const [first] = differences;
@@ -194,7 +194,7 @@ function planChild(observed: Observed, object: KubeObject): readonly KubeAction[
   return [{ type: "apply", object, ...(overwrite === undefined ? {} : { overwrite }), why }];
 }
 
-/** What no apply can put right because the field is immutable. */
+/** Recreates an object if an immutable field differs. */
 function planReplacement(
   observed: Observed,
   object: KubeObject,
@@ -234,7 +234,7 @@ function planRemovals(observed: Observed, desired: readonly KubeObject[]): reado
     const live = observed.children.get(key);
     if (wanted.has(key) || live === undefined) return [];
     if (!isOurs(observed, live) || isDeleting(live)) return [];
-    return [{ type: "deleteChild", object: live, why: "switched off" }];
+    return [{ type: "deleteChild", object: live, why: "disabled in the spec" }];
   });
 }
 

@@ -18,7 +18,7 @@ export function nameConflicts({ cluster, unmanaged }: Observed): readonly string
     const command = labels.map(([label, value]) => `${label}=${value}`).join(" ");
     return (
       `${kind} ${object} lacks the label of this KVCluster, so no pod starts with it: if it is ` +
-      `meant for ${name}, kubectl label ${kind} ${object} ${command}; if not, free the name`
+      `meant for ${name}, kubectl label ${kind} ${object} ${command}; if not, delete or rename it`
     );
   });
 }

@@ -27,10 +27,11 @@ function seen(configMaps: ReadonlyMap<string, readonly string[]>) {
   };
 }
 
-test("a ConfigMap that the spec names and a key that it lacks are told with what to do", () => {
+test("a ConfigMap that the spec names and a key that it lacks are reported with what to do", () => {
   assert.deepEqual(configMapErrors(seen(new Map())), [
-    "ConfigMap tokens of issuer dex in spec.auth.issuers does not exist: make it, key dex.json",
-    "ConfigMap tokens of issuer vault in spec.auth.issuers does not exist: make it, key vault.json",
+    "ConfigMap tokens of issuer dex in spec.auth.issuers is missing: create it with key dex.json",
+    "ConfigMap tokens of issuer vault in spec.auth.issuers is missing: " +
+      "create it with key vault.json",
   ]);
   assert.deepEqual(configMapErrors(seen(new Map([["tokens", ["dex.json"]]]))), [
     "ConfigMap tokens of issuer vault in spec.auth.issuers has no key vault.json: add it",

@@ -1,6 +1,6 @@
 /**
- * ConfigMaps of the user's own that the spec names: keys of token issuers. Pods start without them,
- * so that nothing but this tells that an issuer's tokens are rejected.
+ * The user's ConfigMaps with the keys of token issuers. Pods start without them, so only these
+ * errors show why an issuer's tokens are rejected.
  */
 import type { KVCluster } from "../../api/types.ts";
 import type { Observed } from "../../observed.ts";
@@ -12,6 +12,7 @@ export interface NamedConfigMap {
   readonly issuer: string;
 }
 
+/** The ConfigMap keys that `spec.auth.issuers` refers to. */
 export function namedConfigMaps({ spec }: KVCluster): readonly NamedConfigMap[] {
   return spec.auth.issuers.flatMap((issuer) => {
     const reference = (issuer.publicKey ?? issuer.jwks)?.configMapKeyRef;
@@ -19,12 +20,12 @@ export function namedConfigMaps({ spec }: KVCluster): readonly NamedConfigMap[] 
   });
 }
 
-/** What is missing, in words that say what to do. */
+/** What is missing, with the remedy. */
 export function configMapErrors({ cluster, configMaps }: Observed): readonly string[] {
   return namedConfigMaps(cluster).flatMap(({ name, key, issuer }) => {
     const keys = configMaps.get(name);
     const what = `ConfigMap ${name} of issuer ${issuer} in spec.auth.issuers`;
-    if (keys === undefined) return [`${what} does not exist: make it, key ${key}`];
+    if (keys === undefined) return [`${what} is missing: create it with key ${key}`];
     return keys.includes(key) ? [] : [`${what} has no key ${key}: add it`];
   });
 }

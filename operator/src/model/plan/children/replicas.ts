@@ -1,6 +1,6 @@
 /**
- * How many pods the StatefulSet is to have: what is asked for, but never fewer than hold a member.
- * It shrinks only on the leader's word of who the members are; or to nothing, when asked to.
+ * The number of replicas of the StatefulSet: `spec.replicas`, but enough for every member's pod. It
+ * shrinks only after the leader has reported the members, or to 0 for hibernation.
  */
 
 import { ordinalOf } from "../../names.ts";
@@ -14,7 +14,7 @@ import type { StoreViews } from "../facts/store-views.ts";
 export function wantedReplicas(observed: Observed, store: StoreViews): number {
   const { cluster, claims, pods } = observed;
   if (cluster.spec.replicas > 0) return cluster.spec.replicas;
-  // Whoever was replaced has to be back before the next one can be.
+  // A replaced member has to be back before the next one is replaced.
   const replaced = cluster.status?.replacing ?? [];
   const names = [...namesIn(store), ...rememberedIn(observed), ...replaced];
   const isHeld = claims.some(({ isDeleting, ordinal }) => {
@@ -33,11 +33,11 @@ export function replicasOf(observed: Observed, store: StoreViews, wanted: number
   const names = [...namesIn(store), ...rememberedIn(observed)];
   const floor = Math.max(wanted, firstFree(observed, names));
   const live = statefulSet?.replicas ?? 0;
-  // Bootstrap waits for every pod. One that found no room must go when the spec is corrected.
+  // Bootstrap waits for every pod. An unschedulable one must go when the spec is corrected.
   if (store.clusterId === null)
     return Math.max(floor, firstFreeClaim(observed.claims.filter(mayHoldData)));
-  // Whoever has a claim may be a member that nobody remembers: of a cluster that was deleted, or
-  // admitted just before the operator died. When pods are made anyway, each of them starts.
+  // Any claim may belong to a member that the status doesn't list: from a deleted KVCluster, or
+  // added just before the operator crashed. If pods are created anyway, each claim gets one.
   return Math.max(floor, live, floor > live ? firstFreeClaim(observed.claims) : 0);
 }
 

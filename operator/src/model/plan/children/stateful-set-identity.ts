@@ -1,7 +1,6 @@
 /**
- * Fields of a StatefulSet that the API server lets nobody change. When one must, the StatefulSet is
- * deleted without its pods and made again; it adopts them, and as the template is the same, none
- * restarts.
+ * The immutable fields of a StatefulSet. To change one, the operator deletes the StatefulSet
+ * without its pods and recreates it. The new one adopts the pods, and none restarts.
  */
 import { childKey } from "../../desired/children.ts";
 import { differsFrom } from "../../desired/difference.ts";

@@ -40,7 +40,7 @@ export function withVolumeSize(observed: Observed): KVCluster {
   return { ...cluster, spec: { ...cluster.spec, storage } };
 }
 
-/** What is wrong with the size of the spec, in words that say what to do. */
+/** What is wrong with the size of the spec, with the remedy. */
 export function sizeErrors(observed: Observed): readonly string[] {
   const larger = findLarger(observed);
   if (larger === null) return [];

@@ -60,7 +60,7 @@ test("a scale-down keeps the members whose data outlives their pods", () => {
   assert.equal(life.world.store.voters().length, 3);
   assert.match(
     reported(life).join(),
-    /ScaleDownBlocked: .*without demo-2 too much data would go with pods: .* of demo-0 were/,
+    /ScaleDownBlocked: .*without demo-2 too few voters would have durable data: .* of demo-0 were/,
   );
   life.world.editSpec({ repair: makeSpec().repair });
   run(life, 200);
@@ -106,7 +106,7 @@ test("a pod that crashes stays while it is all that keeps the data of a member",
   };
   assert.match(
     String(respond(stuckPods, scene)),
-    /^blocked RollFailing: .* and stay: .*data-demo-2/,
+    /^blocked RollFailing: .* be deleted: .*data-demo-2/,
   );
   assert.deepEqual(respond(stuckPods, { ...scene, claimChanges: { 0: atRisk, 1: atRisk } }), [
     "deletePod demo-2",

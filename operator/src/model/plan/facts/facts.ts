@@ -1,6 +1,6 @@
 /**
- * What follows from one observation, derived once: who leads, who the members are and how each
- * fares, what stands at each ordinal. Steps and conditions read this, never `Observed`.
+ * Facts derived once from an observation: the leader, the members and their health, and the pod,
+ * claim and node of each ordinal. Steps and conditions read these instead of `Observed`.
  */
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type {
@@ -42,19 +42,19 @@ export interface Quorum {
 export interface Facts {
   readonly cluster: KVCluster;
   /**
-   * As the user wants it; `replicas` is above 0 while stopping the nodes would lose data, and
+   * The effective spec. `replicas` stays above 0 while stopping the nodes would lose data, and
    * includes the extra member of a move to another storage class.
    */
   readonly spec: KVClusterSpec;
   /** ms since the epoch. */
   readonly now: number;
-  /** False in a plan that is made before the nodes were asked. */
+  /** False if the plan is made before the nodes are queried. */
   readonly hasQueriedNodes: boolean;
   /** Recorded, or found on the nodes; null: there is no store yet. */
   readonly clusterId: string | null;
   /** ID of the cluster whose retained claims a recreated KVCluster found, until it has an ID. */
   readonly inheritedId: string | null;
-  /** Nodes tell of more than one cluster, and none is recorded. */
+  /** The IDs that nodes report, if they differ and the status has none. */
   readonly conflictingIds: readonly string[];
   /** The leader's own response; null when none is known for sure. */
   readonly leaderView: ClusterStatus | null;
@@ -65,13 +65,13 @@ export interface Facts {
   readonly instances: readonly Instance[];
   readonly statefulSet: ObservedStatefulSet | null;
   readonly rejectedPods: readonly RejectedPod[];
-  /** Revision that every pod should have; null while the controller has not told it. */
+  /** The revision that every pod should have. Null until the controller has reported it. */
   readonly updateRevision: string | null;
-  /** When pods were made whose members get no other certificates; null: none was. */
+  /** Pods created in this period have keys from a deleted Secret. Null: there are none. */
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
-  /** Why a pod that starts now would hang or fail, in words. */
+  /** Why a pod that starts now would hang or fail. */
   readonly startErrors: readonly string[];
-  /** Replicas that the StatefulSet is to have. */
+  /** Desired replicas of the StatefulSet. */
   readonly replicas: number;
   readonly whenDeleted: Retention;
   readonly storageMove: StorageMoveStatus | null;
@@ -125,7 +125,7 @@ export function factsOf(observed: Observed): Facts {
   };
 }
 
-/** Among `members`, by the health of each voter. */
+/** Counts the voters among `members`, and how many are healthy. */
 export function countQuorum(members: readonly MemberFact[]): Quorum {
   const voters = members.filter(({ isVoter }) => isVoter);
   const healthy = voters.filter(({ isHealthy }) => isHealthy).length;
@@ -149,7 +149,7 @@ function revisionOf(statefulSet: ObservedStatefulSet | null): string | null {
   return isSeen ? statefulSet.updateRevision : null;
 }
 
-/** Ordinals that the spec asks for. */
+/** Whether the spec asks for a pod with this ordinal. */
 export function isWanted({ spec }: Facts, ordinal: number): boolean {
   return ordinal < spec.replicas;
 }
@@ -158,7 +158,7 @@ export function memberAt({ members }: Facts, instance: Instance): MemberFact | n
   return members.find(({ name }) => name === instance.name) ?? null;
 }
 
-/** Whether its node would have something else after a restart that it needs. */
+/** Whether the pod needs a restart to get the current revision or certificate key. */
 export function isOutdated(facts: Facts, { pod }: Instance): boolean {
   return (
     facts.updateRevision !== null &&

@@ -16,7 +16,7 @@ function described(reason: string): string {
   return describeInstance(instance);
 }
 
-test("why a node is not ready reads the same at each look, whatever stats the node tells", () => {
+test("why a node is not ready reads the same in each pass, whatever its numbers", () => {
   assert.equal(
     described("this learner is 4711 entries behind"),
     described("this learner is 12 entries behind"),

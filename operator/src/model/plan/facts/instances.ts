@@ -1,13 +1,17 @@
-/** What stands at each ordinal: pod, claim, and what the node in the pod is to the store. */
+/** The pod, volume claim and member state of each ordinal. */
 import type { NodeView, Observed, ObservedClaim, ObservedPod } from "../../observed.ts";
 import { STUCK_AFTER_MS, UNSCHEDULED_AFTER_MS } from "../limits.ts";
 import type { StoreViews } from "./store-views.ts";
 
 /**
- * What a node is, by its own response and the leader's list. `removed`: its id is no member, it
- * never will be one again. `foreign`: it holds another cluster's data. `silent`: it responded, but
- * not who it is. `incompatible`: its program is older than its data, which is whole and must be
- * kept.
+ * A node's relation to the store, from its own response and the leader's member list.
+ *
+ * - `absent`: there is no pod.
+ * - `blank`: it has no data, and can bootstrap or join.
+ * - `silent`: it responded, but didn't report its identity.
+ * - `incompatible`: its version is older than its data, which is intact and must be kept.
+ * - `removed`: its node ID is no longer a member, and never will be again.
+ * - `foreign`: it has the data of another cluster.
  */
 export type MemberState =
   | "absent"
@@ -28,7 +32,7 @@ export interface Instance {
   readonly claim: ObservedClaim | null;
   readonly node: NodeView | null;
   readonly state: MemberState;
-  /** Raft's id that the node has; null when it did not tell. */
+  /** Raft node ID. Null if the node didn't report one. */
   readonly nodeId: number | null;
 }
 
@@ -61,7 +65,7 @@ function memberStateOf(node: NodeView | null, store: StoreViews): MemberState {
   return leaderView.members.some(({ id }) => id === status.node.id) ? "joined" : "removed";
 }
 
-/** Waiting reasons of a container that do not pass by themselves. */
+/** Waiting reasons of a container that don't resolve on their own. */
 const LASTING_PROBLEMS: ReadonlySet<string> = new Set([
   "CrashLoopBackOff",
   "ImagePullBackOff",
@@ -73,7 +77,7 @@ const LASTING_PROBLEMS: ReadonlySet<string> = new Set([
   "RunContainerError",
 ]);
 
-/** Its image, configuration or program fails: the same pod elsewhere would fail as well. */
+/** Whether its image, configuration or binary fails, so that it would fail anywhere. */
 export function isFailing({ problem, phase, isReady }: ObservedPod): boolean {
   if (isReady) return false;
   // A problem starts with its reason; a message may follow.
@@ -86,9 +90,9 @@ export function isUnscheduled({ phase, nodeName }: ObservedPod): boolean {
 }
 
 /**
- * Whether a pod does not get on by itself: it fails, finds no place, or its program has never
- * responded. One that has is never stuck: without a quorum no node is ready, and its vote may be
- * the one that lacks.
+ * Whether a pod makes no progress: it fails, can't be scheduled, or has never responded. A pod that
+ * has responded is never stuck: without a quorum no node is ready, and the quorum may need its
+ * vote.
  */
 export function isStuck(pod: ObservedPod, now: number): boolean {
   if (pod.isReady || pod.deletingUntil !== null) return false;
@@ -99,14 +103,15 @@ export function isStuck(pod: ObservedPod, now: number): boolean {
   return (pod.phase !== "Running" || !pod.isStarted) && waited > STUCK_AFTER_MS;
 }
 
-/** Why a node is not ready, for people: `c-1 cannot be scheduled: …`. No running stats. */
+/** Why a node isn't ready, for a condition's message. Omits numbers that keep changing. */
 export function describeInstance({ name, pod, node, state }: Instance): string {
   if (pod === null) return `pod ${name} does not exist yet`;
   if (pod.deletingUntil !== null) {
     const isUnreachable = state === "unreachable";
     return `pod ${name} is being deleted${isUnreachable ? " and does not respond" : ""}`;
   }
-  if (isUnscheduled(pod)) return `pod ${name} has no node: ${pod.problem ?? "being scheduled"}`;
+  if (isUnscheduled(pod))
+    return `pod ${name} is not scheduled: ${pod.problem ?? "waiting for the scheduler"}`;
   if (!pod.isReady && pod.problem !== null) return `pod ${name}: ${pod.problem}`;
   if (state === "unreachable") return `${name} does not respond`;
   if (state === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;

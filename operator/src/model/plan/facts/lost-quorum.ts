@@ -10,7 +10,7 @@ import type { MemberFact } from "./members.ts";
 type Member = Pick<MemberFact, "name" | "nodeId">;
 
 /** Why a member's data is gone or unusable. Returns null if it may still exist. */
-export function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
+function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
   const instance = facts.instances.find((one) => one.name === name);
   const state = instance?.state;
   if (state === "blank" || state === "corrupt") return `${name} is ${state}`;

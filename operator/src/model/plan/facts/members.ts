@@ -1,4 +1,4 @@
-/** How each member of the store fares, by the leader's word, its own and its pod's. */
+/** The role and health of each member, from the leader, the member itself and its pod. */
 import type { ClusterMember } from "@kvcluster/protocol";
 import type { KVCluster, MemberStatus } from "../../api/types.ts";
 import { ordinalOf } from "../../names.ts";
@@ -16,9 +16,9 @@ export interface MemberFact {
   readonly instance: Instance | null;
   /** As the store has them; null when only the status remembers this member. */
   readonly addresses: { readonly peer: string; readonly client: string } | null;
-  /** Entries that it lacks and the leader has; null when no leader told. */
+  /** Log entries that it is behind the leader. Null without a leader. */
   readonly lag: number | null;
-  /** Its pod stands under another identity, or under none: nobody is this member any more. */
+  /** The node in its pod has another ID or none, so no node is this member any more. */
   readonly isOrphaned: boolean;
   /** The leader has heard from it within the last election timeout. */
   readonly isHeard: boolean;
@@ -37,8 +37,8 @@ type Member = Omit<ClusterMember, "incarnation" | "peerAddress" | "clientAddress
   Partial<Pick<ClusterMember, "peerAddress" | "clientAddress">>;
 
 /**
- * The leader's list, else what the status remembers of it: a follower's may be older. A follower
- * is believed only when nothing is remembered, as over the claims of a cluster that was deleted.
+ * The leader's member list, or else the one in the status, because a follower's may be older. A
+ * follower's list is used only if the status has none, as when a KVCluster adopts retained claims.
  */
 export function membersOf(
   cluster: KVCluster,
@@ -107,8 +107,8 @@ function lagOf(member: Member, leader: Member | undefined): number | null {
 }
 
 /**
- * For a condition's message, by powers of ten: an exact metric would be another at each look, and
- * each would be a write of the status, whose echo is the next look.
+ * Rounds the lag up to a power of ten. An exact number would change the status in every pass, and
+ * each write of the status triggers another pass.
  */
 export function describeLag(lag: number): string {
   let bound = CAUGHT_UP_LAG_MAX;
@@ -126,7 +126,7 @@ interface HealthSources {
   readonly instance: Instance | null;
   readonly isHealthy: boolean;
   readonly lag: number | null;
-  /** A leader told about the members. */
+  /** A leader has reported the members. */
   readonly isKnown: boolean;
 }
 

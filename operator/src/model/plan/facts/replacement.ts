@@ -26,8 +26,8 @@ import { hasFormerClass } from "./storage-move.ts";
 export interface Loss {
   readonly why: string;
   /**
-   * What is left of its data. `unreachable`: it may come back with its machine. `atRisk`: it is
-   * whole, and goes with its pod, because the volume claim is being deleted.
+   * The state of its data. `unreachable`: it may return with its machine. `atRisk`: it is intact,
+   * but its claim is being deleted, so it lasts only as long as the pod.
    */
   readonly data: "gone" | "unreachable" | "atRisk";
 }
@@ -37,7 +37,7 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   const { instance, ordinal, isOrphaned, isHeard } = member;
   if (instance === null || ordinal === null || !isWanted(facts, ordinal)) return null;
   if (isOrphaned) return { why: "its volume was lost", data: "gone" };
-  if (instance.state === "corrupt") return { why: "its data are corrupt", data: "gone" };
+  if (instance.state === "corrupt") return { why: "its data is corrupt", data: "gone" };
   if (hasUnboundFormerClaim(facts, instance)) {
     return {
       why: "its volume was lost, and its new claim has a former storage class",
@@ -49,7 +49,7 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   }
   const risk = whyDataIsAtRisk(instance);
   if (risk !== null) return { why: risk, data: "atRisk" };
-  // Whoever the leader hears is not lost: perhaps only we cannot reach it.
+  // A member that the leader hears isn't lost. Perhaps only the operator can't reach it.
   const why = isHeard ? null : whyUnreachable(facts, instance);
   return why === null
     ? null
@@ -76,8 +76,8 @@ function hasUnboundFormerClaim({ cluster }: Facts, { claim }: Instance): boolean
 }
 
 /**
- * A deletion can't be taken back, and Kubernetes finishes it when no pod uses the claim any more.
- * Null: the claim stays.
+ * Why deleting the pod would delete its data: Kubernetes finishes the deletion of a claim once no
+ * pod uses it. Returns null if the claim isn't being deleted.
  */
 export function whyDataIsAtRisk({ claim }: Instance): string | null {
   return claim?.isDeleting === true
@@ -91,16 +91,20 @@ export function foreignClusterOf({ cluster }: Facts, { claim }: Instance): strin
   return isFromOtherCluster(claim.savedStatus, cluster) ? claim.savedStatus.clusterId : null;
 }
 
-/** Why the node at this place can't come back by itself; null when it can, or a person must act. */
+/** Why the node can't return by itself. Null if it can, or if a new volume wouldn't help. */
 export function whyUnreachable({ now }: Facts, { pod, claim, state }: Instance): string | null {
   if (pod === null || pod.isReady || state !== "unreachable") return null;
   if (claim?.phase === "Lost") return "its volume is gone";
-  if (pod.isKubeletSilent) return `its Kubernetes node ${pod.nodeName} doesn't report`;
+  if (pod.isKubeletSilent) return `its Kubernetes node ${pod.nodeName} has stopped reporting`;
   const isOverdue = pod.deletingUntil !== null && now > pod.deletingUntil;
-  return isOverdue ? "its pod hangs in Terminating: no kubelet responds" : null;
+  return isOverdue ? "its pod is stuck in Terminating because its kubelet doesn't respond" : null;
 }
 
-/** Null when the member isn't missing. */
+/**
+ * How long the member has needed a replacement while the store had a quorum. The time is added up
+ * from pass to pass, so neither a clock jump nor an outage of the operator extends it. Returns null
+ * if the member isn't missing.
+ */
 export function missingOf(facts: Facts, member: MemberFact): MissingStatus | null {
   const { cluster, now, spec } = facts;
   const before = cluster.status?.members?.find(({ nodeId }) => nodeId === member.nodeId)?.missing;
@@ -123,7 +127,11 @@ export function replaceableAt(facts: Facts, member: MemberFact): number {
   return (parseTime(missing.seenAt) ?? facts.now) + leftMs;
 }
 
-/** RFC 3339, oldest first, those of the last 24 h. */
+/**
+ * The times of the last 24 hours' replacements, in RFC 3339, oldest first. They are derived from
+ * the difference between the members in the status and the leader's list. So a failed attempt
+ * doesn't count, a crash loses none, and a voter that a user removed counts too.
+ */
 export function replacementsOf(facts: Facts): readonly string[] {
   const { cluster, now } = facts;
   const recent = (cluster.status?.replacements ?? []).filter((text) => {
@@ -159,7 +167,8 @@ export function othersNeeded(facts: Facts): number {
 function newlyReplaced(facts: Facts): readonly string[] {
   const { cluster, leaderView, members } = facts;
   if (leaderView === null) return [];
-  // Told before the removal; the spec may have been scaled down since. To 0 removes no member.
+  // The reason was written before the removal, and the spec may have been scaled down since.
+  // Scaling to 0 removes no member.
   const isReplacing =
     cluster.spec.replicas === 0 ||
     conditionOf(cluster.status, "Progressing")?.reason === "Replacing";

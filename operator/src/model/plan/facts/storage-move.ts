@@ -14,7 +14,7 @@ import type { MemberFact } from "./members.ts";
  * Whether the spec names a class that the claim doesn't have. A claim that asked for the class
  * counts as having it: if a webhook substitutes another, a new claim would be no different.
  */
-export function hasWrongClass(cluster: KVCluster, claim: ObservedClaim): boolean {
+function hasWrongClass(cluster: KVCluster, claim: ObservedClaim): boolean {
   const wanted = cluster.spec.storage.storageClassName;
   if (wanted === undefined || claim.requestedClass === requestedClassOf(cluster)) return false;
   return (claim.storageClassName ?? "") !== wanted;
@@ -64,8 +64,8 @@ export function storageMoveOf(
 }
 
 /**
- * The status has to announce the move first. From then on, the operator checks that nobody else has
- * a claim with the extra member's name.
+ * The status has to announce the move first. From then on, the operator checks that no other owner
+ * has a claim with the extra member's name.
  */
 function canStart(observed: Observed, members: readonly MemberFact[]): boolean {
   const { spec, status } = observed.cluster;

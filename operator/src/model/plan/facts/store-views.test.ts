@@ -29,7 +29,7 @@ test("a leader of an older term is not believed, neither with nor without its su
   assert.equal(storeViewsOf(both).leaderView?.node.name, "demo-1");
 });
 
-test("answers of another cluster's nodes do not count", () => {
+test("responses of another cluster's nodes do not count", () => {
   const observed = observe({ leader: 0, clusterIds: { 0: "b".repeat(32) } });
   assert.equal(storeViewsOf(observed).leaderView, null);
 });
@@ -44,7 +44,7 @@ test("an id is not adopted from data that go with a cluster that was deleted", (
   }
 });
 
-test("an id that is not recorded is adopted when all nodes tell the same one", () => {
+test("an id that is not recorded is adopted when all nodes report the same one", () => {
   assert.equal(storeViewsOf(observe({ status: {} })).clusterId, "a".repeat(32));
   const two = storeViewsOf(observe({ status: {}, clusterIds: { 0: "b".repeat(32) } }));
   assert.equal(two.clusterId, null);

@@ -1,8 +1,8 @@
-/** Which of the nodes' responses to believe: about the cluster's id, its leader, its members. */
+/** Decides which responses to trust for the cluster ID, the leader and the members. */
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { NodeView, Observed, ObservedClaim } from "../../observed.ts";
 
-/** What nodes that take part told of the store. */
+/** The cluster status that each participating node reported. */
 function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
   return nodes.flatMap((node) => {
     if (node.type !== "responded" || node.status === null || node.phase === "removed") return [];
@@ -11,24 +11,24 @@ function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
 }
 
 export interface StoreViews {
-  /** Recorded in the resource, or the one that all nodes tell; null: there is no store. */
+  /** The ID in the status, or else the one that all nodes report. Null: there is no store. */
   readonly clusterId: string | null;
-  /** Ids that nodes tell, of which none is recorded and not all are one. */
+  /** The IDs that nodes report, if they differ and the status has none. */
   readonly conflict: readonly string[];
-  /** What nodes of this cluster told. */
+  /** The responses of this cluster's nodes. */
   readonly views: readonly ClusterStatus[];
   /** The leader's own response; null when none is known for sure. */
   readonly leaderView: ClusterStatus | null;
-  /** The response that knows most. */
+  /** The response with the highest commit index. */
   readonly newestView: ClusterStatus | null;
 }
 
-/** Data of a KVCluster of this name that was deleted: they are gone in a moment. */
+/** Whether the claim is being deleted, or will be because its owner was. */
 export function isBeingDeleted({ isDeleting, hasDeletedOwner }: ObservedClaim): boolean {
   return isDeleting || hasDeletedOwner === true;
 }
 
-/** Nodes on claims that stay: an id that goes with its data is none to remember. */
+/** Nodes whose claims stay. The ID of data that is being deleted must not be recorded. */
 function lastingOf({ nodes, pods, claims }: Observed): readonly NodeView[] {
   const deleted = new Set(claims.filter(isBeingDeleted).map(({ ordinal }) => ordinal));
   const names = new Set(pods.filter(({ ordinal }) => deleted.has(ordinal)).map(({ name }) => name));
@@ -56,7 +56,7 @@ function byKnowledge({ node: a }: ClusterStatus, { node: b }: ClusterStatus): nu
   return b.commitIndex - a.commitIndex || a.id - b.id;
 }
 
-/** A leader of an older term than somebody knows of may have been deposed: it is not believed. */
+/** Ignores a leader if another node knows a later term: it may have been deposed. */
 function findLeaderView(views: readonly ClusterStatus[]): ClusterStatus | null {
   const term = Math.max(0, ...views.map(({ node }) => node.term));
   return views.find(({ node }) => node.role === "leader" && node.term === term) ?? null;

@@ -20,7 +20,7 @@ export function recoveryResult(recovery: Recovery): Exclude<StepResult, { readon
 export function recoveryEvents({ cluster, recovery, clusterId }: Facts): readonly EventIntent[] {
   const wasRecovering = conditionOf(cluster.status, "Available")?.reason === "Recovering";
   if (recovery !== null) {
-    const note = `KVRestore ${recovery.request.metadata.name} recovers cluster ${clusterId}`;
+    const note = `KVRestore ${recovery.request.metadata.name} is recovering cluster ${clusterId}`;
     return wasRecovering ? [] : [event("Recovering", note)];
   }
   // The commit empties the list of members, and a canceled recovery doesn't.

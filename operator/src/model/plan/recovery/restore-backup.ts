@@ -41,7 +41,8 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
       why: `volume claims ${names} of an earlier cluster exist: ${choice}`,
     };
   }
-  if (others.length > 0) return { type: "waiting", why: `waits for claims ${names} to go` };
+  if (others.length > 0)
+    return { type: "waiting", why: `waiting for claims ${names} to be deleted` };
   const errors = startErrors(observed);
   if (errors.length > 0) return { type: "waiting", why: errors.join("; ") };
   return podStateOf(observed);
@@ -49,14 +50,15 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
 
 function podStateOf({ cluster, restorePod }: Observed): RestoreState {
   const pod = `pod ${restorePodName(cluster.metadata.name)}`;
-  if (restorePod?.isLeaving === true) return { type: "waiting", why: `waits for ${pod} to go` };
+  if (restorePod?.isLeaving === true)
+    return { type: "waiting", why: `waiting for ${pod} to be deleted` };
   const outcome = restorePod?.outcome ?? { type: "running", problem: null };
   if (outcome.type === "failed") {
-    const remedy = "correct what is wrong, then delete the pod to try again";
+    const remedy = "fix the cause, then delete the pod to retry";
     return { type: "failed", why: `${pod}: ${outcome.why}; nothing was changed: ${remedy}` };
   }
   const problem = outcome.type === "running" ? outcome.problem : null;
-  return { type: "running", why: `${pod} restores the backup${problem ? `: ${problem}` : ""}` };
+  return { type: "running", why: `${pod} is restoring the backup${problem ? `: ${problem}` : ""}` };
 }
 
 interface RestoreWants {

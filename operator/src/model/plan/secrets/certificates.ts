@@ -49,7 +49,7 @@ export function certificateErrors({ cluster, certificates, now }: Observed): rea
   const missing = renewalWants(cluster, now).names.filter((name) => !present.has(name));
   const foreign = certificates.certificates.find(({ name }) => name === FOREIGN_CERTIFICATE);
   return [
-    ...[...new Set(missing.map(secretOf))].map((name) => `Secret ${name} is being made`),
+    ...[...new Set(missing.map(secretOf))].map((name) => `Secret ${name} is being created`),
     ...(foreign === undefined || (foreign.notBefore <= now && now < foreign.notAfter)
       ? []
       : [`Secret ${certificateSecretName(cluster)}: tls.crt is valid ${lifetimeText(foreign)}`]),
@@ -60,7 +60,7 @@ function lifetimeText({ notBefore, notAfter }: Lifetime): string {
   return `from ${formatTime(notBefore)} until ${formatTime(notAfter)} only`;
 }
 
-/** Why cert-manager issues nothing, in words that say what to do. */
+/** Why cert-manager issues nothing, with the remedy. */
 export function certManagerErrors({
   cluster,
   capabilities,
@@ -69,7 +69,7 @@ export function certManagerErrors({
   if (tlsModeOf(cluster) !== "CertManager") return [];
   if (capabilities.certificate !== true) {
     return [
-      "spec.tls.mode is CertManager, and Kubernetes has no Certificates: install cert-manager",
+      "spec.tls.mode is CertManager, but the Certificate CRD is missing: install cert-manager",
     ];
   }
   const name = certificateSecretName(cluster);
@@ -78,7 +78,7 @@ export function certManagerErrors({
     ? conditions.find((condition) => valueAt(condition, "type") === "Ready")
     : undefined;
   if (valueAt(ready, "status") === "True") return [];
-  const why = valueAt(ready, "message") ?? "cert-manager hasn't looked at it yet";
+  const why = valueAt(ready, "message") ?? "cert-manager hasn't processed it yet";
   return [`Certificate ${name} isn't ready: ${why}`];
 }
 

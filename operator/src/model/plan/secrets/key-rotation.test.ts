@@ -128,12 +128,12 @@ test("without deleteOldKeysAfter, old keys stay, and the next rotation comes all
   assert.deepEqual(actionsFor({ spec, ring, status, hours: 10 }), ["rotateKey"]);
 });
 
-test("a key ring that can't be rotated is a fault, which says what to do", () => {
+test("a key ring that can't be rotated is an error, which says what to do", () => {
   const keys = Array.from({ length: RING_KEYS_MAX }, (_, at) => `k${at}`);
   for (const [ring, message] of [
     [{ isWrapped: true }, /keys of a key service, which the operator can't rotate/],
-    [{ controller: "ExternalSecret k" }, /made by ExternalSecret k, which would take new keys out/],
-    [{ keys }, /has 200 encryption keys, so no more are made: set spec.encryption.delete/],
+    [{ controller: "ExternalSecret k" }, /managed by ExternalSecret k, which would remove new/],
+    [{ keys }, /has 200 encryption keys, so rotation has stopped: set spec.encryption.delete/],
   ] as const) {
     const given = { ring, hours: 10 };
     assert.match(keyRotationErrors(observedWith(given)).join(), message);
@@ -142,7 +142,7 @@ test("a key ring that can't be rotated is a fault, which says what to do", () =>
   }
 });
 
-test("a full key ring gets room again once old keys may be deleted", () => {
+test("a full key ring rotates again once old keys may be deleted", () => {
   const keys = Array.from({ length: RING_KEYS_MAX }, (_, at) => `k${at}`);
   const olderKeys = keys.slice(1).map((id) => ({ id, unneededSince: at(0) }));
   const status = { activeKey: "k0", activeSince: at(0), olderKeys };
@@ -151,7 +151,7 @@ test("a full key ring gets room again once old keys may be deleted", () => {
   assert.deepEqual(actionsFor({ ...full, spec: { rotateEvery: "10h" } }), []);
 });
 
-test("a key ring that was replaced by an older one is a fault before a node restarts", () => {
+test("a key ring that was replaced by an older one is an error before a node restarts", () => {
   const errorsWith = (neededBy: readonly string[]): string => {
     const reported = { sealingKey: "k2", needs: [{ id: "k2", neededBy }] };
     const observed = observedWith({ spec: {}, reported });

@@ -12,14 +12,14 @@ import type { KubeAction } from "../action.ts";
 import { storeViewsOf } from "../facts/store-views.ts";
 import { durationMs } from "./renewal.ts";
 
-/** Nodes take 256 at most. Somebody who prepares a rotation by hand must have room, too. */
+/** Nodes accept 256 keys. The rest is reserved for manual rotations. */
 export const RING_KEYS_MAX = 200;
 
 function keyRingOf({ cluster, secrets }: Observed): ObservedKeyRing | null {
   return secrets.get(keyRingSecretName(cluster))?.keyRing ?? null;
 }
 
-/** As the leader told; null: it isn't known. */
+/** The keys that the leader reports. Null if unknown. */
 function reportedKeysOf(observed: Observed): ReportedKeys | null {
   const { leaderView } = storeViewsOf(observed);
   if (leaderView === null) return null;
@@ -93,13 +93,13 @@ export function planKeyRotation(observed: Observed): readonly KubeAction[] {
 /** Why the operator must not change a key ring; null: it may. */
 function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | null {
   const secret = `Secret ${keyRingSecretName(cluster)}`;
-  const remedy = "rotate them by hand, and take spec.encryption.rotateEvery out";
+  const remedy = "rotate them manually, and remove spec.encryption.rotateEvery";
   if (ring.isWrapped) {
     return `${secret} has keys of a key service, which the operator can't rotate: ${remedy}`;
   }
   if (ring.controller === undefined) return null;
   // Values that are encrypted with the new key would be lost.
-  return `${secret} is made by ${ring.controller}, which would take new keys out again: ${remedy}`;
+  return `${secret} is managed by ${ring.controller}, which would remove new keys: ${remedy}`;
 }
 
 /** Why keys aren't rotated although they should be. */
@@ -112,7 +112,7 @@ export function keyRotationErrors(observed: Observed): readonly string[] {
   if (foreign !== null) return [foreign];
   if (ring.keys.length < RING_KEYS_MAX) return [];
   return [
-    `${secret} has ${ring.keys.length} encryption keys, so no more are made: set ` +
+    `${secret} has ${ring.keys.length} encryption keys, so rotation has stopped: set ` +
       "spec.encryption.deleteOldKeysAfter, or delete those that no backup needs",
   ];
 }
@@ -133,7 +133,7 @@ export function keyRingErrors(observed: Observed): readonly string[] {
     .map(({ id }) => id);
   if (lost.length === 0) return [];
   return [
-    `${secret} lacks ${lost.join(", ")}, which stored values need: put back a copy that has it ` +
-      "(nodes that run still know it; none may restart before)",
+    `${secret} lacks ${lost.join(", ")}, which stored values need: restore a copy that has it ` +
+      "(running nodes still have it; don't restart any until then)",
   ];
 }

@@ -44,7 +44,7 @@ test("over forty years, clients that are a year late always trust a valid certif
     const { certificates, caCerts } = state;
     const [certificate] = certificates;
     assert.ok(certificate !== undefined && certificate.notBefore <= now);
-    // A third is left, but for the days between two looks.
+    // A third is left, but for the days between two passes.
     assert.ok(certificate.notAfter - now > lifetimeMs / 3 - 6 * DAY, new Date(now).toISOString());
     const late = reported.findLast(({ at }) => at <= now - 365 * DAY) ?? reported[0];
     assert.ok(late?.trusted.has(certificate.issuer ?? ""), new Date(now).toISOString());

@@ -49,6 +49,7 @@ function isDue(lifetime: Lifetime, now: number): boolean {
   return isPast(lifetime, RENEWED_AFTER, now) || now >= lifetime.notAfter - DELIVERY_MS_MAX;
 }
 
+/** The CA and the certificates that have to be issued now. */
 export interface Renewal {
   /** Those that stay published, newest first. */
   readonly kept: readonly ObservedCa[];
@@ -99,7 +100,7 @@ export function planRenewal(
     signer,
     names: errors.map(({ name }) => name),
     lifetime: lifetimeFrom(now, Math.min(lifetimeMs, leftMs)),
-    why: first?.why ?? "the CA gets a successor",
+    why: first?.why ?? "the CA is due for renewal",
   };
 }
 

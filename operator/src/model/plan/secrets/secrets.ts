@@ -1,4 +1,4 @@
-/** Secrets that the operator generates: made where they are missing, never written again. */
+/** The Secrets that pods need. The operator creates its own once, and never overwrites them. */
 
 import type { KVCluster } from "../../api/types.ts";
 import { isOwnedByRetention } from "../../desired/metadata.ts";
@@ -42,7 +42,7 @@ export function neededSecrets(cluster: KVCluster): readonly NeededSecret[] {
   ];
 }
 
-/** Those that the operator issues are looked at by themselves (`certificates.ts`). */
+/** Certificates that the operator doesn't issue. `certificates.ts` handles the others. */
 function foreignCertificates(cluster: KVCluster): readonly NeededSecret[] {
   if (!hasForeignCertificate(cluster)) return [];
   const secret = { name: certificateSecretName(cluster), key: "tls.crt", contents: null };
@@ -104,7 +104,7 @@ export function planSecrets(observed: Observed): readonly KubeAction[] {
 /** As `secretErrors`, and those that the operator has still to make. */
 export function startErrors(observed: Observed): readonly string[] {
   const toMake = planSecrets(observed).flatMap((action) =>
-    action.type === "createSecret" ? [`Secret ${action.name} is being made`] : [],
+    action.type === "createSecret" ? [`Secret ${action.name} is being created`] : [],
   );
   // A claim of others is in the way of a new node, not of one that restarts.
   const unmanaged = new Set([...observed.unmanaged].filter((key) => key.startsWith("Secret/")));
@@ -120,30 +120,30 @@ export function startErrors(observed: Observed): readonly string[] {
 function lossOf({ name, key, contents }: NeededSecret, cluster: KVCluster): string {
   if (contents === "peerSecret") {
     return (
-      `Secret ${name}, by which the nodes know each other, is gone: restore it or copy it from a ` +
-      `node that runs (${paths.peerSecret}); no pod is restarted before`
+      `Secret ${name}, which authenticates the nodes to each other, is missing: restore it or ` +
+      `copy it from a running node (${paths.peerSecret}); until then, no pod is restarted`
     );
   }
   if (isToBeRestored(cluster)) {
-    return `Secret ${name} with the key ring of the backup does not exist: make it, key ${key}`;
+    return `Secret ${name} with the backup's key ring is missing: create it with key ${key}`;
   }
   return (
-    `Secret ${name} with the keys of the stored values is gone: restore it, no other opens them ` +
-    "(nodes that run still have its keys; none may restart before)"
+    `Secret ${name} with the encryption keys is missing: restore it, or the data is unreadable ` +
+    "(running nodes still have the keys; don't restart any until then)"
   );
 }
 
-/** What keeps pods from starting, in words that say what to do. Never what is in a Secret. */
+/** What keeps pods from starting, with the remedy. Never what is in a Secret. */
 export function secretErrors(observed: Observed): readonly string[] {
   const { cluster, secrets } = observed;
   const errors = neededSecrets(cluster).flatMap(({ name, key, contents, namedBy }) => {
     const live = secrets.get(name);
     if (live === undefined) {
       if (contents === null && namedBy === undefined) {
-        return [`Secret ${name} does not exist: cert-manager makes it for the Certificate`];
+        return [`Secret ${name} does not exist: waiting for cert-manager to issue the Certificate`];
       }
       if (contents === null) {
-        return [`Secret ${name} of ${namedBy} does not exist: make it, key ${key}`];
+        return [`Secret ${name} of ${namedBy} is missing: create it with key ${key}`];
       }
       if (isUnmanaged(observed, name)) return [];
       return isIrreplaceable(observed, contents) ? [lossOf({ name, key, contents }, cluster)] : [];

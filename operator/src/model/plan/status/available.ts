@@ -23,14 +23,17 @@ function unavailable(reason: AvailableReason, message: string): Availability {
 export function findAvailable(facts: Facts, children: ChildrenPlan): Availability {
   const { spec, clusterId, conflictingIds, leaderView, quorum, restore } = facts;
   if (spec.replicas === 0) {
-    return unavailable("Hibernated", "spec.replicas is 0: the nodes are stopped, data are kept");
+    return unavailable(
+      "Hibernated",
+      "spec.replicas is 0: the nodes are stopped and their data is kept",
+    );
   }
   if (facts.recovery !== null) return unavailable("Recovering", describeRecovery(facts.recovery));
   if (conflictingIds.length > 0) {
     return unavailable("ForeignData", `nodes belong to clusters ${conflictingIds.join(" and ")}`);
   }
   if (clusterId === null) {
-    const message = restore?.why ?? "the store is made once every node responds";
+    const message = restore?.why ?? "the store is bootstrapped once every node responds";
     return unavailable("NotBootstrapped", message);
   }
   if (isDataLost(facts)) {
@@ -39,7 +42,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   }
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
-    const message = `${leader.name} leads; ${describeQuorum(quorum)}`;
+    const message = `${leader.name} is the leader; ${describeQuorum(quorum)}`;
     return findUnserved(facts, children) ?? { status: "True", reason: "QuorumHealthy", message };
   }
   const lost = whyRecoveryIsRequired(facts);
@@ -79,7 +82,7 @@ const RECOVERY =
   "(docs/operations/backup.md)";
 
 /** Every wanted node responded that it has no data, although there was a store. */
-export function isDataLost({ clusterId, instances, replicas, spec }: Facts): boolean {
+function isDataLost({ clusterId, instances, replicas, spec }: Facts): boolean {
   if (clusterId === null || spec.replicas === 0) return false;
   const blank = instances.filter(({ state }) => state === "blank");
   return blank.length >= replicas && instances.every(({ pod, state }) => isNothing(pod, state));
@@ -93,14 +96,14 @@ function findWithoutLeader(facts: Facts): Availability {
   const { needed } = facts.quorum;
   const voters = facts.members.filter(({ isVoter }) => isVoter);
   const taking = voters.filter(({ takesPart }) => takesPart);
-  const count = `${taking.length} of ${voters.length} voters take part, ${needed} are needed`;
+  const count = `${taking.length} of ${voters.length} voters respond, ${needed} are needed`;
   if (taking.length >= needed) {
     return unavailable("NoLeader", `${count}: they have not elected a leader yet`);
   }
   const unreachable = voters.filter((member) => !member.takesPart && isEndpoint(member.instance));
   if (taking.length + unreachable.length >= needed) {
     const names = unreachable.map(({ name }) => name).join(", ");
-    const message = `${names}: ready for Kubernetes, and the operator cannot reach them`;
+    const message = `${names}: the pods are ready, but the operator can't reach them`;
     return { status: "Unknown", reason: "StoreUnreachable", message };
   }
   const away = voters.filter(({ takesPart }) => !takesPart).map(describeMember);

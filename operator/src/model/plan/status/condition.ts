@@ -27,6 +27,7 @@ export function toCondition(
   };
 }
 
+/** The condition of this type, or null if the status has none. */
 export function conditionOf(
   status: KVClusterStatus | undefined,
   type: Condition["type"],

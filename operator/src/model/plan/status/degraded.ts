@@ -1,4 +1,4 @@
-/** What is wrong, also while the store still serves. The gravest gives the reason. */
+/** The condition Degraded: all problems, even if the store serves. The worst gives the reason. */
 import type { ChildrenPlan } from "../children/children.ts";
 import { findAlarms, isNodeReady } from "../facts/clients.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
@@ -21,13 +21,13 @@ export interface DegradedSources {
 export function findDegraded(problems: readonly Problem[]): Finding<DegradedReason> {
   const [first] = problems;
   if (first === undefined) {
-    return { status: "False", reason: "AsExpected", message: "nothing is wrong" };
+    return { status: "False", reason: "AsExpected", message: "no problems found" };
   }
   const messages = problems.map((problem) => problem.message);
   return { status: "True", reason: first.reason, message: withoutRepeats(messages).join("; ") };
 }
 
-/** What another message says as well is left out. */
+/** Drops messages that are contained in another one. */
 function withoutRepeats(messages: readonly string[]): readonly string[] {
   return messages.filter(
     (message, i) =>
@@ -78,11 +78,11 @@ function findForeign({ instances, conflictingIds, clusterId }: Facts): readonly 
   const names = foreign.map(({ name }) => name).join(", ");
   const ours = clusterId === null ? "" : `; this one is ${clusterId}`;
   const ids = conflictingIds.length === 0 ? "another cluster" : conflictingIds.join(" and ");
-  const message = `${names}: data of ${ids}${ours}; delete the claims that are not wanted`;
+  const message = `${names}: data of ${ids}${ours}; delete the claims that you don't need`;
   return [{ reason: "ForeignData", message, stallsAfterMs: stallsAfterMs.rejected }];
 }
 
-/** A downgrade went too far. The data is whole, so nothing of it may be replaced. */
+/** A downgrade went too far. The data is intact, so the member must not be replaced. */
 function findIncompatible(facts: Facts): readonly Problem[] {
   return facts.instances
     .filter(({ state }) => state === "incompatible")
@@ -116,7 +116,7 @@ function findSickMembers(facts: Facts): readonly Problem[] {
   });
 }
 
-/** Nothing but the StatefulSet's Events tells why these pods don't exist, and some are dropped. */
+/** Only the StatefulSet's Events show why these pods don't exist, and Events can be dropped. */
 function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
   return rejectedPods
     .filter(({ since }) => now - since > DEGRADED_AFTER_MS)
@@ -124,7 +124,7 @@ function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
       reason: "PodFailing",
       message:
         why === null
-          ? `pod ${name} does not exist, and no Event of the StatefulSet tells why`
+          ? `pod ${name} does not exist, and the StatefulSet has no Event with the reason`
           : `pod ${name} is rejected by the API server: ${why}`,
       stallsAfterMs: why === null ? stallsAfterMs.slow : stallsAfterMs.rejected,
     }));

@@ -1,7 +1,6 @@
 /**
- * Events that are no action of ours: what has changed since the status was written. Read off the
- * difference of two statuses and told before the new one is written, so that none is lost in a
- * crash and one that is told again counts as the same.
+ * Events about changes of the status. They are derived from the difference between two statuses,
+ * and recorded before the new one is written. So a crash loses none, and a repeated one is merged.
  */
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import type { EventIntent } from "../action.ts";
@@ -41,8 +40,8 @@ function specEvents({ cluster }: Facts): readonly EventIntent[] {
   if (cluster.status?.observedGeneration === cluster.metadata.generation) return [];
   if (replicas === 0 || replicas % 2 === 1) return [];
   const survived = replicas / 2 - 1;
-  const note = `${replicas} nodes survive the loss of ${survived}, as ${replicas - 1} do`;
-  return [event("EvenReplicas", `${note}: an odd number is advised`)];
+  const note = `${replicas} nodes tolerate as many failures as ${replicas - 1} (${survived})`;
+  return [event("EvenReplicas", `${note}: use an odd number of replicas`)];
 }
 
 /** When the store's id is recorded. */
@@ -52,7 +51,7 @@ function restoreEvents({ restorePod }: Facts, before: KVClusterStatus): readonly
   const { clusterId, keys, revision } = outcome;
   const content =
     keys === null ? "" : ` with ${keys} keys, which continues at revision ${revision}`;
-  return [event("Restored", `the backup is now cluster ${clusterId}${content}`)];
+  return [event("Restored", `restored the backup as cluster ${clusterId}${content}`)];
 }
 
 function membershipEvents(
@@ -69,10 +68,10 @@ function membershipEvents(
   const gone = known
     .filter(({ nodeId }) => now.every((member) => member.nodeId !== nodeId))
     .map(({ name, nodeId }) =>
-      event("MemberRemoved", `${name} (node ${nodeId}) is no member any more: ${now.length} are`),
+      event("MemberRemoved", `removed ${name} (node ${nodeId}); members left: ${now.length}`),
     );
   const isNewLeader = status.leader !== undefined && status.leader !== before.leader;
-  const note = `${status.leader} leads in term ${leaderView?.node.term}`;
+  const note = `${status.leader} is the leader in term ${leaderView?.node.term}`;
   return [...events, ...gone, ...(isNewLeader ? [event("LeaderChanged", note)] : [])];
 }
 
@@ -81,7 +80,7 @@ function countVoters(members: readonly MemberStatus[]): number {
 }
 
 interface MemberContext {
-  /** Entries that it is behind; null when the leader did not tell. */
+  /** Entries that it is behind. Null if the leader didn't report that. */
   readonly lag: number | null;
   readonly voters: number;
   readonly known: readonly MemberStatus[];
@@ -92,15 +91,18 @@ function memberEvents(member: MemberStatus, news: MemberContext): readonly Event
   const before = news.known.find((one) => one.nodeId === nodeId);
   const who = `${name} (node ${nodeId})`;
   const lag = news.lag === null ? "" : `, ${news.lag} entries behind the leader`;
-  const admitted = event("MemberAdmitted", `${who} is admitted as a learner${lag}`);
-  const promoted = event("MemberPromoted", `${who} has caught up${lag}: voter ${news.voters}`);
+  const admitted = event("MemberAdmitted", `${who} was added as a learner${lag}`);
+  const promoted = event(
+    "MemberPromoted",
+    `${who} was promoted to voter${lag}; voters: ${news.voters}`,
+  );
   if (before !== undefined) {
     return before.role === "learner" && role !== "learner" ? [promoted] : [];
   }
   if (role === "learner") return [admitted];
-  // Whom the store is made of never learned; whoever comes later did, if only between two passes.
+  // Founding members were never learners. Later ones were, if only between two passes.
   if (news.known.length === 0) return [event("MemberAdmitted", `${who} is a voter`)];
-  return [event("MemberAdmitted", `${who} is admitted as a learner`), promoted];
+  return [event("MemberAdmitted", `${who} was added as a learner`), promoted];
 }
 
 function availabilityEvents(
@@ -120,10 +122,10 @@ function availabilityEvents(
   if (wasLost && isBack) return [event("QuorumRegained", is.message)];
   const isFirst = was === null || was.reason === "NotBootstrapped";
   if (!hasLeader || !isFirst) return [];
-  return [event("Bootstrapped", `cluster ${status.clusterId}: ${status.leader} leads`)];
+  return [event("Bootstrapped", `cluster ${status.clusterId}: ${status.leader} is the leader`)];
 }
 
-/** What is told by no other Event. */
+/** Reasons of Degraded that no other Event reports. */
 const DEGRADED_EVENTS: readonly EventReason[] = [
   "ForeignData",
   "Misconfigured",

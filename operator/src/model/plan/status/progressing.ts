@@ -1,4 +1,4 @@
-/** Is the operator on its way to the spec, and what is awaited? */
+/** The condition Progressing: what the operator is doing or waiting for. */
 
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
@@ -17,7 +17,7 @@ export function findProgressing(facts: Facts, sources: DegradedSources): Progres
   return { ...progress, message: `${progress.message}; ${describeMutated(children.mutated)}` };
 }
 
-/** What a mutating webhook changed is as its owner wants it: told, and no fault. */
+/** A webhook's changes are intended, so they are reported but aren't an error. */
 export function describeMutated(mutated: readonly string[]): string {
   return `changed by a mutating webhook: ${mutated.join(", ")}`;
 }
@@ -26,7 +26,11 @@ function findProgress(facts: Facts, { available, outcome, children }: DegradedSo
   const { act, pending } = outcome;
   const { spec } = facts;
   if (spec.paused) {
-    return { status: "False", reason: "Paused", message: "spec.paused is true: nothing is done" };
+    return {
+      status: "False",
+      reason: "Paused",
+      message: "spec.paused is true: the operator makes no changes",
+    };
   }
   if (spec.replicas === 0) return findHibernation(facts);
   if (act !== null) return { status: "True", reason: act.reason, message: act.message };
@@ -36,13 +40,13 @@ function findProgress(facts: Facts, { available, outcome, children }: DegradedSo
   const blocked = findPending("False", pending, "blocked") ?? findPending("True", pending, "wait");
   if (blocked !== null) return blocked;
   if (children.actions.length > 0) {
-    const message = `puts ${children.actions.length} Kubernetes objects right`;
+    const message = `updating ${children.actions.length} Kubernetes objects`;
     return { status: "True", reason: "Repairing", message };
   }
   return findAwaited(facts);
 }
 
-/** All of one type are told; the first gives the reason. */
+/** Reports all results of one type. The first gives the reason. */
 function findPending(
   status: Progress["status"],
   pending: StepsOutcome["pending"],
@@ -57,12 +61,12 @@ function findPending(
 function findHibernation({ instances }: Facts): Progress {
   const running = instances.filter(({ pod }) => pod !== null);
   const reason = "Hibernated";
-  if (running.length === 0) return { status: "False", reason, message: "no node runs" };
+  if (running.length === 0) return { status: "False", reason, message: "all nodes are stopped" };
   const names = running.map(({ name }) => name).join(", ");
-  return { status: "True", reason, message: `waits for ${names} to stop` };
+  return { status: "True", reason, message: `waiting for ${names} to stop` };
 }
 
-/** Everything is set going; the last nodes may still be starting. */
+/** No step has work left, but some nodes may still be starting. */
 function findAwaited(facts: Facts): Progress {
   const { members, cluster, spec, statefulSet, updateRevision } = facts;
   const away = members.filter(
@@ -70,7 +74,7 @@ function findAwaited(facts: Facts): Progress {
   );
   if (away.length === 0 && statefulSet !== null && updateRevision === null) {
     // Which pods are outdated is known afterwards.
-    const message = "waits until Kubernetes has seen the changed StatefulSet";
+    const message = "waiting for Kubernetes to observe the updated StatefulSet";
     return { status: "True", reason: "Repairing", message };
   }
   if (away.length === 0) {
@@ -82,7 +86,7 @@ function findAwaited(facts: Facts): Progress {
   );
   const before = conditionOf(cluster.status, "Progressing")?.reason;
   const reason = CONTINUING.find((one) => one === before) ?? "WaitingForNodes";
-  return { status: "True", reason, message: `waits: ${names.join("; ")}` };
+  return { status: "True", reason, message: `waiting: ${names.join("; ")}` };
 }
 
 /** What is under way until the nodes it has started are ready. */

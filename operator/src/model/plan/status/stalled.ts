@@ -50,7 +50,7 @@ export function findStalled(obstacles: readonly Obstacle[], history: StallHistor
     lasting ?? (wasStalled ? obstacles.find(({ attempt }) => attempt === undefined) : undefined);
   const finding: Stall["finding"] =
     cause === undefined
-      ? { status: "False", reason: "AsExpected", message: "no lasting obstacle is known" }
+      ? { status: "False", reason: "AsExpected", message: "the cluster is not stalled" }
       : { status: "True", reason: cause.reason, message: cause.message };
   return { finding, symptoms: obstacles.map(symptomOf) };
 }

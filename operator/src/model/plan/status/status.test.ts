@@ -203,10 +203,10 @@ test("Ready waits until Kubernetes has seen a changed pod template", () => {
   assert.deepEqual([ready?.status, ready?.reason], ["False", "Repairing"]);
 });
 
-test("a lost quorum is told with the numbers, the members that are away, and a command", () => {
+test("a lost quorum is reported with the numbers, the members that are away, and a command", () => {
   assert.equal(
     conditionsOf(lost)[0]?.message,
-    "0 of 3 voters take part, 2 are needed; demo-0 does not respond; demo-1 does not respond; " +
+    "0 of 3 voters respond, 2 are needed; demo-0 does not respond; demo-1 does not respond; " +
       "demo-2 does not respond. See: kubectl -n test get pods -o wide -l " +
       "app.kubernetes.io/name=kvcluster,app.kubernetes.io/instance=demo",
   );
@@ -322,7 +322,7 @@ test("members keep their last known version, and unreachable ones are called so"
   );
 });
 
-test("the version is told once all nodes have the same", () => {
+test("the version is reported once all nodes have the same", () => {
   const status = { clusterId: CLUSTER_ID, currentVersion: "0.9.0" };
   const observed = observe({ status });
   assert.equal(planner(observed, defaults).status.currentVersion, "1.0.0");
@@ -332,7 +332,7 @@ test("the version is told once all nodes have the same", () => {
   assert.equal(planner({ ...observed, nodes }, defaults).status.currentVersion, "0.9.0");
 });
 
-test("what is wrong is told once as an Event, too", () => {
+test("what is wrong is reported once as an Event, too", () => {
   for (const reason of ["ForeignData", "MemberCorrupt", "MemberIncompatible", "PodFailing"]) {
     const scene = degraded[reason] ?? {};
     const first = planner(observe(scene), defaults);

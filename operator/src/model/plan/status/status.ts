@@ -1,4 +1,4 @@
-/** The complete status that an observation leads to. Equal to the live one when nothing changed. */
+/** Computes the complete status. It equals the live one if nothing has changed. */
 import { statusLimits } from "../../api/status-schema.ts";
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import { selectorLabels } from "../../names.ts";
@@ -155,7 +155,7 @@ function versionOf({ cluster, instances }: Facts): string | null {
   return isOne ? (versions[0] ?? null) : (cluster.status?.currentVersion ?? null);
 }
 
-/** Also what people hold back on purpose: a pipeline must not wait for them. */
+/** Includes deliberate pauses: a pipeline must not wait for a person. */
 const settled: ReadonlySet<string> = new Set<ProgressingReason>([
   "AsSpecified",
   "Hibernated",
@@ -167,7 +167,7 @@ const settled: ReadonlySet<string> = new Set<ProgressingReason>([
  * The condition Ready: the spec is applied and the store serves. Helm, Flux, Argo CD and
  * `kubectl wait` wait for it (kstatus). It summarizes Available and Progressing.
  */
-export function findReady(
+function findReady(
   available: Finding<AvailableReason>,
   progressing: Finding<ProgressingReason>,
 ): Finding<AvailableReason | ProgressingReason> {

@@ -26,7 +26,7 @@ test("members at other addresses are moved, one a pass", () => {
   assert.deepEqual(result.actions, [{ type: "updateAddresses", member: "demo-1", nodeId: 11 }]);
   assert.equal(
     result.message,
-    "demo-1 (node 11) moves from demo-1.demo-peers.elsewhere.svc:5100 to " +
+    "demo-1 (node 11) changes its address from demo-1.demo-peers.elsewhere.svc:5100 to " +
       "demo-1.demo-peers.test.svc:5100",
   );
 });

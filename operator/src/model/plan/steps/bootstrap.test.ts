@@ -13,10 +13,10 @@ test("a cluster of blank nodes is made at ordinal 0", () => {
 test("one node that does not say that it is blank forbids the bootstrap, and is named", () => {
   for (const one of ["unreachable", "starting", "corrupt", "removed"] as const) {
     const reported = respond(bootstrap, { status: {}, nodes: { ...blank, 1: one } });
-    assert.match(String(reported), /^wait Bootstrapping: waits: .*demo-1/, one);
+    assert.match(String(reported), /^wait Bootstrapping: waiting: .*demo-1/, one);
   }
   const absent = respond(bootstrap, { status: {}, nodes: { ...blank, 2: "absent" } });
-  assert.equal(absent, "wait Bootstrapping: waits: pod demo-2 does not exist yet");
+  assert.equal(absent, "wait Bootstrapping: waiting: pod demo-2 does not exist yet");
 });
 
 test("a store that exists is never made again, whether recorded, found or remembered", () => {

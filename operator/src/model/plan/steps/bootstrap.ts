@@ -21,7 +21,7 @@ export const bootstrap: Step = (facts) => {
   const needed = Array.from({ length: replicas }, (_, ordinal) => ordinal);
   const awaited = needed.flatMap((ordinal) => whyAwaited(facts, ordinal));
   if (awaited.length > 0) {
-    return { type: "wait", reason: "Bootstrapping", message: `waits: ${awaited.join("; ")}` };
+    return { type: "wait", reason: "Bootstrapping", message: `waiting: ${awaited.join("; ")}` };
   }
   if (facts.inheritedId !== null) {
     const claims = instances.flatMap(({ claim }) => claim?.name ?? []).join(" ");
@@ -38,7 +38,7 @@ export const bootstrap: Step = (facts) => {
     return { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" };
   }
   const pod = instances[0]?.name ?? "";
-  const message = `all ${replicas} nodes are blank: makes the store at ${pod}`;
+  const message = `all ${replicas} nodes are blank: bootstrapping the store on ${pod}`;
   return {
     type: "act",
     reason: "Bootstrapping",

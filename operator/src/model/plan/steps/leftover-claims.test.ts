@@ -38,7 +38,7 @@ test("they stay until the StatefulSet has shrunk, and are deleted once", () => {
 test("the scale-down is not over while a pod stops or a claim goes", () => {
   const stopping = { spec: { replicas: 3 }, pods: 4, voters: [0, 1, 2] };
   const scene = { ...stopping, statefulSet: { replicas: 3 } };
-  const waitsForPod = "wait ScalingDown: waits for demo-3 to go";
+  const waitsForPod = "wait ScalingDown: waiting for demo-3 to be deleted";
   assert.equal(respond(leftoverClaims, scene), waitsForPod);
   const { storage } = makeSpec();
   const retention = { ...storage.retention, whenScaled: "Retain" } as const;
@@ -46,6 +46,6 @@ test("the scale-down is not over while a pod stops or a claim goes", () => {
   assert.equal(respond(leftoverClaims, retained), waitsForPod);
 
   const claimChanges = { 3: { isDeleting: true }, 4: { isDeleting: true } };
-  const waitsForClaims = "wait ScalingDown: waits for data-demo-3, data-demo-4 to go";
+  const waitsForClaims = "wait ScalingDown: waiting for data-demo-3, data-demo-4 to be deleted";
   assert.equal(respond(leftoverClaims, { ...shrunk, claimChanges }), waitsForClaims);
 });

@@ -1,4 +1,4 @@
-/** Restarts and deletes of pods, and deletes of claims. */
+/** Builds the actions that restart or delete pods and delete claims. */
 import { evictionsMax } from "../../desired/pod-disruption-budget.ts";
 import type { Action } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
@@ -14,9 +14,9 @@ export function deletePod({ now }: Facts, { pod }: Instance, why: string): reado
 }
 
 /**
- * An eviction while the node is well, so that it shares one budget with drains. A pod that isn't
- * ready already counts against that budget. Where the budget allows nothing, no drain can take
- * another node, but the roll must go on all the same.
+ * Evicts a healthy node, so that restarts and drains share one disruption budget. Other pods are
+ * deleted: one that isn't ready already counts against the budget. So is any pod if the budget is
+ * used up, because the rolling update has to continue.
  */
 export function restartPod(
   facts: Facts,

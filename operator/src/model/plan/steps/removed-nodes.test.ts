@@ -10,7 +10,7 @@ test("a node that is no member any more loses its claim, then its pod", () => {
   const scene = { voters: [0, 1] };
   assert.deepEqual(respond(removedNodes, { ...scene, nodes: { 2: "removed" } }), both);
   assert.deepEqual(respond(removedNodes, { ...scene, nodes: { 2: "corrupt" } }), both);
-  // It was down when it was removed, and was never told.
+  // It was down when it was removed, and was never reported.
   assert.deepEqual(respond(removedNodes, { ...scene, ids: { 2: 7 } }), both);
 });
 
@@ -49,7 +49,7 @@ test("a blank node is not discarded, nor one whose claim waits for its first nod
   assert.deepEqual(respond(removedNodes, scene), both);
 });
 
-test("a new pod that finds no room keeps its volume: another one wouldn't help", () => {
+test("a new pod that can't be scheduled keeps its volume: another one wouldn't help", () => {
   const podChanges = { 3: { phase: "Pending", nodeName: null, problem: "no cpu" } } as const;
   const scene = { spec: { replicas: 4 }, voters: [0, 1, 2], podChanges } as const;
   assert.equal(respond(removedNodes, { ...scene, nodes: { 3: "unreachable" } }), null);

@@ -28,7 +28,7 @@ function missingFor(seconds: number, seenAt = NOW, members = 5): KVClusterStatus
 
 const status = missingFor(60);
 
-test("a learner that no node is goes at once, whatever the brakes say", () => {
+test("a learner without a node is removed at once, despite the repair limits", () => {
   const repair = { ...makeSpec().repair, enabled: false };
   const podChanges = { 2: { readySince: NOW } };
   const scene = { spec: { repair }, voters: [0, 1], learners: [2], podChanges };
@@ -41,7 +41,7 @@ test("a learner that no node is goes at once, whatever the brakes say", () => {
   assert.equal(respond(orphanedLearners, scene), null);
 });
 
-test("a voter is never taken for a learner that nobody is", () => {
+test("a voter is never taken for a learner without a node", () => {
   assert.equal(respond(orphanedLearners, { nodes: { 2: "blank" } }), null);
 });
 
@@ -76,14 +76,14 @@ test("a voter is not replaced for what a new volume can't fix, however long it l
   }
 });
 
-test("a voter whose program or image fails is not replaced: its data may be whole", () => {
+test("a voter whose container or image fails is not replaced: its data may be whole", () => {
   for (const problem of ["CrashLoopBackOff", "ImagePullBackOff: kv:9", "CreateContainerError"]) {
     const podChanges = { 2: { problem, isReady: false } };
     assert.equal(respond(replaceMember, { nodes: away, podChanges }), null, problem);
   }
 });
 
-test("a node whose data is too new for its program keeps its data, however long it lasts", () => {
+test("a node whose data is too new for its version keeps its data, however long it lasts", () => {
   for (const ordinal of [0, 1, 2]) {
     const scene = { nodes: { [ordinal]: "incompatible" }, leader: ordinal === 0 ? 1 : 0 } as const;
     assert.equal(respond(replaceMember, scene), null);
@@ -105,7 +105,8 @@ test("a node that responds, or that its kubelet calls ready, is not replaced", (
 test("it waits until the operator has seen it missing for long enough, and says until when", () => {
   const scene = { nodes: { 2: "blank" } } as const;
   const until = (ms: number): string =>
-    "wait Replacing: demo-2 (node 12): its volume was lost; it is replaced if that lasts until " +
+    "wait Replacing: demo-2 (node 12): its volume was lost; it will be replaced unless it " +
+    "recovers by " +
     formatTime(ms);
   assert.equal(respond(replaceMember, scene), until(NOW + 60_000), "seen for the first time");
   assert.equal(respond(replaceMember, { ...scene, status: missingFor(59) }), until(NOW + 1000));
@@ -179,8 +180,8 @@ test("so many a day and no more, and it says when it goes on", () => {
   const held = { ...status, replacements: times };
   const scene = { nodes: { 2: "blank" } } as const;
   const reported = String(respond(replaceMember, { ...scene, status: held }));
-  assert.match(reported, /^blocked Replacing: .*3 were replaced within 24 h/);
-  assert.ok(reported.endsWith(`waits until ${formatTime(NOW + 100_000)}`), reported);
+  assert.match(reported, /^blocked Replacing: .*3 replaced in the last 24 h/);
+  assert.ok(reported.endsWith(`waiting until ${formatTime(NOW + 100_000)}`), reported);
   const old = { ...status, replacements: [formatTime(NOW - 86_400_000), ...times.slice(1)] };
   assert.equal(respond(replaceMember, { ...scene, status: old })?.length, 1);
 });
@@ -191,7 +192,7 @@ test("a voter that the status has and the leader has not counts as replaced", ()
   const members = [member, ...(status.members ?? [])];
   const scene = { nodes: { 2: "blank" }, status: { ...status, replacements, members } } as const;
   const reported = respond(replaceMember, scene);
-  assert.match(String(reported), /3 were replaced within 24 h/);
+  assert.match(String(reported), /3 replaced in the last 24 h/);
 });
 
 test("switched off, it says so and does nothing", () => {

@@ -34,7 +34,7 @@ export const orphanedLearners: Step = (facts) => {
   if (facts.leaderView === null) return null;
   const orphan = facts.members.find(({ isVoter, isOrphaned }) => !isVoter && isOrphaned);
   if (orphan === undefined || !isSafeWithout(facts, orphan)) return null;
-  const why = `no node is learner ${orphan.name} (node ${orphan.nodeId})`;
+  const why = `learner ${orphan.name} (node ${orphan.nodeId}): no node has this ID`;
   return removal(orphan, why);
 };
 
@@ -74,7 +74,7 @@ function whyNotYet(facts: Facts, { member, loss, why }: LostMember): StepResult 
   const blocked = (because: string): StepResult => ({
     type: "blocked",
     reason: "Replacing",
-    message: `${why}; it is not replaced: ${because}`,
+    message: `${why}; replacement is blocked: ${because}`,
     event: "ReplacementBlocked",
   });
   const waiting = (what: string): StepResult => ({
@@ -85,7 +85,7 @@ function whyNotYet(facts: Facts, { member, loss, why }: LostMember): StepResult 
   if (!facts.spec.repair.enabled) return blocked("spec.repair.enabled is false");
   const due = replaceableAt(facts, member);
   if (loss.data !== "atRisk" && facts.now < due) {
-    return waiting(`it is replaced if that lasts until ${formatTime(due)}`);
+    return waiting(`it will be replaced unless it recovers by ${formatTime(due)}`);
   }
   const rest = countQuorum(facts.members.filter(({ nodeId }) => nodeId !== member.nodeId));
   if (rest.voters === 0) {
@@ -119,7 +119,7 @@ function checkDailyLimit(
   const oldest = parseTime(made[made.length - replacementsPerDayMax] ?? "") ?? facts.now;
   const until = formatTime(oldest + REPLACEMENTS_WINDOW_MS);
   const limit = `spec.repair.replacementsPerDayMax is ${replacementsPerDayMax}`;
-  return blocked(`${made.length} were replaced within 24 h and ${limit}; waits until ${until}`);
+  return blocked(`${made.length} replaced in the last 24 h and ${limit}; waiting until ${until}`);
 }
 
 function removal(member: MemberFact, why: string): StepResult {
@@ -127,7 +127,7 @@ function removal(member: MemberFact, why: string): StepResult {
   return {
     type: "act",
     reason: "Replacing",
-    message: `removes ${why}`,
+    message: `removing ${why}`,
     actions: [{ type: "removeMember", member: name, nodeId, why, isReplacement: isVoter }],
     events: [event(isVoter ? "ReplacingMember" : "RemovingMember", why)],
   };
@@ -148,9 +148,9 @@ export const removedNodes: Step = (facts) => {
     return {
       type: "act",
       reason: "Replacing",
-      message: `${instance.name} comes back with an empty volume: ${why}`,
+      message: `${instance.name} restarts with an empty volume: ${why}`,
       actions,
-      events: [event("DiscardingNode", `${instance.name}, no member of the store: ${why}`)],
+      events: [event("DiscardingNode", `${instance.name} is not a member: ${why}`)],
     };
   }
   return null;
@@ -163,11 +163,11 @@ function whyDiscarded(facts: Facts, instance: Instance): string | null {
   }
   // The operator never deletes another cluster's data.
   if (foreignClusterOf(facts, instance) !== null && claim?.isDeleting !== true) return null;
-  if (state === "corrupt") return "its data are corrupt";
-  // Begun by a pass that was stopped, or by a person: no member may ever stand on it.
+  if (state === "corrupt") return "its data is corrupt";
+  // An interrupted pass or a user began the deletion. No member may use this claim.
   if (claim?.isDeleting === true) return "its claim is being deleted";
   if (hasOversizedClaim(facts, instance)) return "its unbound claim is larger than the spec";
-  // A claim that is not bound yet is in nobody's way.
+  // An unbound claim blocks nothing.
   if (claim === null || claim.phase === "Pending") return null;
   const why = whyUnreachable(facts, instance);
   return why === null || !isLasting(facts, instance) ? null : why;

@@ -143,7 +143,7 @@ test("a missing Secret for the download is named", () => {
   const http = { url: "https://backups.example/a", authorization };
   const spec = { bootstrap: { restore: { http, timeoutSeconds: 600 } } };
   const { status } = planFor({ ...first, spec, secretChanges: { access: null } });
-  const message = "Secret access of spec.bootstrap.restore does not exist: make it, key token";
+  const message = "Secret access of spec.bootstrap.restore is missing: create it with key token";
   assert.equal(conditionOf(status, "Degraded")?.message, message);
 });
 
@@ -152,5 +152,5 @@ test("the key ring of a backup is never made again", () => {
   assert.deepEqual(actionsFor(scene), []);
   assert.ok(planFor(scene).actions.every(({ type }) => type !== "createSecret"));
   const message = conditionOf(planFor(scene).status, "Degraded")?.message;
-  assert.match(message ?? "", /demo-keyring with the key ring of the backup does not exist: make/);
+  assert.match(message ?? "", /demo-keyring with the backup's key ring is missing: create/);
 });

@@ -11,9 +11,9 @@ import { event, type StepResult } from "./step.ts";
 
 export interface Retirement {
   readonly reason: ProgressingReason;
-  /** Why it goes: every message starts with it. */
+  /** Why it is removed. Every message starts with this. */
   readonly task: string;
-  /** Its node is to come back as another member. */
+  /** Its node will join again as a new member. */
   readonly isReplacement: boolean;
 }
 
@@ -22,7 +22,7 @@ export function retireMember(facts: Facts, member: MemberFact, retirement: Retir
   if (isInService(facts, member)) return drain(member, retirement);
   const { reason, task, isReplacement } = retirement;
   const { name, nodeId } = member;
-  const why = `${task}; removes ${name} (node ${nodeId})`;
+  const why = `${task}; removing ${name} (node ${nodeId})`;
   return {
     type: "act",
     reason,
@@ -43,10 +43,10 @@ function transferLeadership(facts: Facts, leader: MemberFact, retirement: Retire
   const { reason, task, isReplacement } = retirement;
   const target = isReplacement ? substituteLeader(facts) : transferTarget(facts);
   if (target === null) {
-    const message = `${task}; ${leader.name} leads, and no voter that stays is caught up`;
+    const message = `${task}; no remaining voter is caught up to take over from ${leader.name}`;
     return { type: "wait", reason, message };
   }
-  const why = `${task}; ${leader.name} leads and hands over to ${target.name} before it goes`;
+  const why = `${task}; transferring leadership from ${leader.name} to ${target.name} first`;
   return {
     type: "act",
     reason,
@@ -58,10 +58,10 @@ function transferLeadership(facts: Facts, leader: MemberFact, retirement: Retire
 
 function drain({ name, takesPart }: MemberFact, { reason, task }: Retirement): StepResult {
   if (!takesPart) {
-    const message = `${task}; ${name} can't be drained: waits until its pod isn't ready`;
+    const message = `${task}; ${name} can't be drained: waiting for its pod to become unready`;
     return { type: "wait", reason, message };
   }
-  const why = `${task}; takes ${name} out of the Service before it is removed`;
+  const why = `${task}; taking ${name} out of the Service before removing it`;
   return {
     type: "act",
     reason,
@@ -80,7 +80,7 @@ export function transferTarget(facts: Facts): MemberFact | null {
 }
 
 /** The same, or one that a scale-down will remove: the leader itself is to come back. */
-export function substituteLeader(facts: Facts): MemberFact | null {
+function substituteLeader(facts: Facts): MemberFact | null {
   return transferTarget(facts) ?? ableVoters(facts)[0] ?? null;
 }
 

@@ -29,7 +29,7 @@ test("a node whose key was deleted is restarted, or its certificate would run ou
   const restarts = (pod: Partial<ObservedPod>): unknown =>
     rollingUpdate(factsOf({ ...observe({ podChanges: { 1: pod } }), certificates }));
   const step = restarts({ createdAt: 1_000 });
-  assert.match(JSON.stringify(step), /1 of 3 pods have the key of a Secret that was deleted; rest/);
+  assert.match(JSON.stringify(step), /1 of 3 pods have a key from a deleted Secret; rest/);
   assert.equal(restarts({ createdAt: 2_000 }), null);
   // It wouldn't trust the others after a restart, nor they it.
   assert.equal(restarts({ createdAt: 999 }), null);
@@ -41,7 +41,7 @@ test("leadership goes to a voter that is updated and caught up", () => {
   const reported = respond(rollingUpdate, { podChanges, lag: { 1: 101 } });
   assert.match(
     String(reported),
-    /^wait Rolling: .*waits: demo-1 is up to 1000 entries behind the leader/,
+    /^wait Rolling: .*waiting: demo-1 is up to 1000 entries behind the leader/,
   );
 });
 
@@ -104,7 +104,7 @@ test("nothing restarts while another member is away, lags, is not ready or is go
     else
       assert.match(
         String(reported),
-        /^wait Rolling: . of 3 pods have an old revision; waits: .*demo-1/,
+        /^wait Rolling: . of 3 pods have an outdated revision; waiting: .*demo-1/,
       );
   }
 });
@@ -114,7 +114,7 @@ test("members that lag don't wait for each other, as long as a quorum is caught 
   assert.deepEqual(respond(rollingUpdate, { ...scene, spec: { replicas: 5 } }), [
     "evictPod demo-2",
   ]);
-  assert.match(String(respond(rollingUpdate, scene)), /waits: demo-1 is up to/);
+  assert.match(String(respond(rollingUpdate, scene)), /waiting: demo-1 is up to/);
 });
 
 test("a learner that doesn't catch up holds up the roll for five minutes only", () => {
@@ -138,8 +138,9 @@ test("an updated pod that does not become ready stops the roll and is named, wit
   const scene = { nodes: { 2: "unreachable" }, podChanges: { 0: old, 1: old, 2: broken } } as const;
   assert.equal(
     respond(rollingUpdate, scene),
-    "blocked RollFailing: 2 of 3 pods have an old revision; the roll stops: demo-2 has the new " +
-      `revision and is not ready since ${formatTime(since)} (pod demo-2: CrashLoopBackOff)`,
+    "blocked RollFailing: 2 of 3 pods have an outdated revision; the rolling update stopped: " +
+      `demo-2 has the new revision and hasn't been ready since ${formatTime(since)} ` +
+      `(pod demo-2: CrashLoopBackOff)`,
   );
   const early = { ...broken, readySince: NOW - 300_000 };
   const podChanges = { ...scene.podChanges, 2: early };
@@ -153,7 +154,7 @@ test("without a Secret that a restarted pod would need, not even the first one r
       const reported = String(respond(rollingUpdate, { podChanges: allOld, secretChanges }));
       assert.match(
         reported,
-        /^blocked RollFailing: 3 of 3 pods have an old revision; .*would not st/,
+        /^blocked RollFailing: 3 of 3 pods have an outdated revision; .*wouldn.t st/,
       );
       assert.match(reported, new RegExp(`Secret ${name}`));
     }
@@ -161,10 +162,10 @@ test("without a Secret that a restarted pod would need, not even the first one r
   const spec = { encryption: { secretName: "own-ring" } };
   const secretChanges = { "own-ring": null };
   const reported = String(respond(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
-  assert.match(reported, /^blocked .*own-ring of spec.encryption.secretName does not exist/);
+  assert.match(reported, /^blocked .*own-ring of spec.encryption.secretName is missing/);
 });
 
-test("a scale-up that finds no room holds no roll up", () => {
+test("a scale-up that can't be scheduled doesn't block a rolling update", () => {
   const pending = { isReady: false, isStarted: false, phase: "Pending", nodeName: null } as const;
   const podChanges = { ...allOld, 3: pending, 4: pending };
   const nodes = { 3: "unreachable", 4: "unreachable" } as const;

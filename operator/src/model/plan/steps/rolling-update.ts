@@ -1,7 +1,7 @@
 /**
- * Brings pods to the revision of the template, one at a time, while every other member is ready and
- * caught up; followers first, the leader last and after it has handed over to an updated voter: one
- * election a roll. It stops when an updated pod does not become ready. `restart-order.ts` has the
+ * Restarts outdated pods one at a time, while every other member is ready and caught up. Followers
+ * go first. The leader goes last, after a leadership transfer to an updated voter, so an update
+ * costs one election. It stops if an updated pod doesn't become ready. `restart-order.ts` has the
  * exceptions that let a correction reach pods that are already impaired.
  */
 import { formatTime, parseTime } from "../../time.ts";
@@ -29,7 +29,7 @@ export const rollingUpdate: Step = (facts) => {
   );
   if (outdated.length === 0) return null;
   const isOld = outdated.some(({ pod }) => pod?.revision !== facts.updateRevision);
-  const what = isOld ? "an old revision" : "the key of a Secret that was deleted";
+  const what = isOld ? "an outdated revision" : "a key from a deleted Secret";
   const task = `${outdated.length} of ${facts.replicas} pods have ${what}`;
   if (facts.spec.updatePolicy.pause) {
     const message = `${task}; spec.updatePolicy.pause is true`;
@@ -49,14 +49,15 @@ export const rollingUpdate: Step = (facts) => {
   const staysLeaderless =
     facts.hasQueriedNodes && isLeaderless(facts) && hasLasted(history, leaderless);
   if (facts.leaderView === null && !staysLeaderless) {
-    return { type: "wait", reason: "Rolling", message: `${task}; waits for a leader` };
+    return { type: "wait", reason: "Rolling", message: `${task}; waiting for a leader` };
   }
   if (next?.instance == null || awaited !== null) {
-    const why = awaited === null ? "they are no members yet" : describeAwaited(awaited);
-    return { type: "wait", reason: "Rolling", message: `${task}; waits: ${why}` };
+    const why = awaited === null ? "they aren't members yet" : describeAwaited(awaited);
+    return { type: "wait", reason: "Rolling", message: `${task}; waiting: ${why}` };
   }
   const kept = whyDataIsAtRisk(next.instance) ?? whyIndispensable(facts, next);
-  if (kept !== null) return { type: "wait", reason: "Rolling", message: `${task}; waits: ${kept}` };
+  if (kept !== null)
+    return { type: "wait", reason: "Rolling", message: `${task}; waiting: ${kept}` };
   return next.isLeader && facts.quorum.voters > 1 && canTransferLeadership(facts, next)
     ? transferLeadership(facts, next, task)
     : restart(facts, next, task);
@@ -100,7 +101,7 @@ function describeAwaited({ instance, name, lag, isHealthy }: MemberFact): string
 function isFailedUpdate(facts: Facts, instance: Instance): boolean {
   const { pod } = instance;
   if (pod === null || isOutdated(facts, instance) || !isToStay(facts, instance)) return false;
-  // A pod of a scale-up that finds no room says nothing about the revision.
+  // A new pod of a scale-up that can't be scheduled says nothing about the revision.
   if (memberAt(facts, instance) === null) return false;
   if (pod.isReady || instance.state === "blank") return false;
   if (instance.state === "joined") {
@@ -113,14 +114,15 @@ function isFailedUpdate(facts: Facts, instance: Instance): boolean {
 
 function failure(instance: Instance, task: string): StepResult {
   const since = formatTime(instance.pod?.readySince ?? 0);
-  const what = `${instance.name} has the new revision and is not ready since ${since}`;
-  const message = `${task}; the roll stops: ${what} (${describeInstance(instance)})`;
+  const what = `${instance.name} has the new revision and hasn't been ready since ${since}`;
+  const message = `${task}; the rolling update stopped: ${what} (${describeInstance(instance)})`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
 /** Pods that run have what they started with; the first that restarts would be down for good. */
 function unstartable({ startErrors }: Facts, task: string): StepResult {
-  const message = `${task}; the roll stops: a pod would not start: ${startErrors.join("; ")}`;
+  const why = `a new pod wouldn't start: ${startErrors.join("; ")}`;
+  const message = `${task}; the rolling update stopped: ${why}`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
@@ -138,7 +140,7 @@ function transferLeadership(facts: Facts, leader: MemberFact, task: string): Ste
     const message = `${task}; no caught-up voter can take over from ${leader.name}`;
     return { type: "wait", reason: "Rolling", message };
   }
-  const why = `${task}; ${leader.name} leads and hands over to ${target.name} before it restarts`;
+  const why = `${task}; transferring leadership from ${leader.name} to ${target.name} first`;
   return {
     type: "act",
     reason: "Rolling",
@@ -150,8 +152,8 @@ function transferLeadership(facts: Facts, leader: MemberFact, task: string): Ste
 
 function restart(facts: Facts, member: MemberFact, task: string): StepResult {
   const { voters } = facts.quorum;
-  const cost = voters < 3 ? `; with ${voters} voters no write succeeds until it is back` : "";
-  const why = `${task}; restarts ${member.name}${cost}`;
+  const cost = voters < 3 ? `; with ${voters} voters, writes fail until it is back` : "";
+  const why = `${task}; restarting ${member.name}${cost}`;
   return {
     type: "act",
     reason: "Rolling",

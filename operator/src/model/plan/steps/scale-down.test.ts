@@ -19,7 +19,7 @@ test("the node of the highest ordinal leaves the Service first, then its member 
   assert.deepEqual(since(NOW - OUT_OF_SERVICE_AFTER_MS), ["removeMember demo-4 14"]);
 });
 
-test("a node that doesn't answer goes once Kubernetes has taken it out of the Service", () => {
+test("a node that doesn't respond goes once Kubernetes has taken it out of the Service", () => {
   const scene = { ...to3, nodes: { 4: "unreachable" } } as const;
   const reported = respond(scaleDown, { ...scene, podChanges: { 4: { isReady: true } } });
   assert.match(String(reported), /^wait ScalingDown: .*demo-4 can't be drained/);
@@ -38,14 +38,14 @@ test("a leader hands over to a caught-up voter that stays before it goes", () =>
   const scene = { ...to3, leader: 4, lag: { 0: 5000, 1: 101 } };
   assert.deepEqual(respond(scaleDown, scene), ["transferLeadership demo-2"]);
   const reported = respond(scaleDown, { ...scene, lag: { 0: 101, 1: 101, 2: 101 } });
-  assert.match(String(reported), /^wait ScalingDown: .*no voter that stays is caught up/);
+  assert.match(String(reported), /^wait ScalingDown: .*no remaining voter is caught up/);
 });
 
-test("it refuses to go below a healthy majority, with the numbers", () => {
+test("it doesn't go below a healthy majority, with the numbers", () => {
   const nodes = { 0: "unreachable" } as const;
   assert.equal(
     respond(scaleDown, { spec: { replicas: 2 }, pods: 3, leader: 1, nodes }),
-    "blocked ScaleDownBlocked: 3 members, 2 are wanted; " +
+    "blocked ScaleDownBlocked: 3 members, 2 desired; " +
       "without demo-2 1 of 2 voters are healthy, 2 are needed",
   );
 });
@@ -56,6 +56,6 @@ test("a dead member goes before a healthy one when that keeps the majority", () 
 });
 
 test("nothing is removed without a leader, nor when the cluster is sent to sleep", () => {
-  assert.match(String(respond(scaleDown, { ...to3, leader: null })), /waits for a leader/);
+  assert.match(String(respond(scaleDown, { ...to3, leader: null })), /waiting for a leader/);
   assert.equal(respond(scaleDown, { spec: { replicas: 0 }, pods: 3 }), null);
 });

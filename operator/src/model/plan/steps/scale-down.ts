@@ -26,9 +26,9 @@ export const scaleDown: Step = (facts) => {
     .reverse();
   const [highest] = surplus;
   if (highest === undefined) return null;
-  const task = `${facts.members.length} members, ${spec.replicas} are wanted`;
+  const task = `${facts.members.length} members, ${spec.replicas} desired`;
   if (leaderView === null) {
-    return { type: "wait", reason: "ScalingDown", message: `${task}; waits for a leader` };
+    return { type: "wait", reason: "ScalingDown", message: `${task}; waiting for a leader` };
   }
   // A dead member may have to go before a healthy one can.
   const next = surplus.find(
@@ -38,7 +38,7 @@ export const scaleDown: Step = (facts) => {
   return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
 };
 
-/** Members whose data would go with their pods, if a majority of it needs this member. */
+/** The voters whose claims are being deleted, if a durable majority needs the removed member. */
 function atRiskWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
   if (!removed.isVoter || !hasLastingData(removed)) return [];
   const rest = members.filter(({ nodeId }) => nodeId !== removed.nodeId);
@@ -65,7 +65,7 @@ function rejection(facts: Facts, member: MemberFact, task: string): StepResult {
   const why =
     names === ""
       ? describeQuorum(countQuorum(rest))
-      : `too much data would go with pods: the volume claims of ${names} were deleted`;
+      : `too few voters would have durable data: the volume claims of ${names} were deleted`;
   const message = `${task}; without ${member.name} ${why}`;
   return { type: "blocked", reason: "ScaleDownBlocked", message, event: "ScaleDownBlocked" };
 }
@@ -93,13 +93,13 @@ function deletion({ spec }: Facts, leftover: readonly Instance[]): StepResult | 
   return {
     type: "act",
     reason: "ScalingDown",
-    message: `deletes ${names}: ${why}`,
+    message: `deleting ${names}: ${why}`,
     actions: free.flatMap((instance) => deleteClaim(instance, why)),
     events: [event("DeletingClaim", `${names}: ${why}`)],
   };
 }
 
-/** Told as long as it lasts: whoever waits for the end may scale again, or count claims. */
+/** Reported until the cleanup ends: a user who waits for it may scale again or count claims. */
 function awaitEnd(leftover: readonly Instance[]): StepResult | null {
   const terminating = leftover.flatMap(({ name, pod, claim }) => {
     if (pod !== null) return [name];
@@ -109,6 +109,6 @@ function awaitEnd(leftover: readonly Instance[]): StepResult | null {
   return {
     type: "wait",
     reason: "ScalingDown",
-    message: `waits for ${terminating.join(", ")} to go`,
+    message: `waiting for ${terminating.join(", ")} to be deleted`,
   };
 }

@@ -14,7 +14,7 @@ test("the next node is admitted before the one before is promoted", () => {
   assert.deepEqual(respond(scaleUp, scene), ["addMember demo-2"]);
 });
 
-test("it tells how far behind a learner is, and why a pod is awaited", () => {
+test("it reports how far behind a learner is, and why a pod is awaited", () => {
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], learners: [3], lag: { 3: 1204 } };
   const podChanges = {
     4: { phase: "Pending", nodeName: null, problem: "Unschedulable: no cpu" },
@@ -23,11 +23,11 @@ test("it tells how far behind a learner is, and why a pod is awaited", () => {
   assert.equal(
     respond(scaleUp, { ...scene, nodes, podChanges }),
     "wait ScalingUp: 3 of 5 nodes are voters; demo-3 (node 13) is a learner, up to 10000 entries " +
-      "behind the leader; pod demo-4 has no node: Unschedulable: no cpu",
+      "behind the leader; pod demo-4 is not scheduled: Unschedulable: no cpu",
   );
 });
 
-test("what it tells of a learner under load stays the same from look to look", () => {
+test("what it reports a learner under load stays the same from pass to pass", () => {
   const reported = new Set(
     [120, 133, 260, 407, 902, 951].map((lag) =>
       respond(scaleUp, { voters: [0, 1], learners: [2], lag: { 2: lag } }),
@@ -36,11 +36,11 @@ test("what it tells of a learner under load stays the same from look to look", (
   assert.equal(reported.size, 1);
 });
 
-test("nobody is admitted without a leader, from above spec.replicas, or while it is going", () => {
+test("no node is added without a leader, above spec.replicas, or while it terminates", () => {
   const nodes = { 2: "blank" } as const;
   assert.match(
     String(respond(scaleUp, { voters: [0, 1], nodes, leader: null })),
-    /waits for a leader/,
+    /waiting for a leader/,
   );
   assert.equal(respond(scaleUp, { spec: { replicas: 2 }, pods: 3, voters: [0, 1], nodes }), null);
   const podChanges = { 2: { deletingUntil: 1 } };

@@ -1,6 +1,7 @@
 /**
- * Admits blank nodes at wanted ordinals as learners, one a pass, lowest ordinal first. The leader
- * promotes them itself when they have caught up; this step tells how far behind they are.
+ * Scales up: adds blank nodes as learners, one per pass, lowest ordinal first. The leader promotes
+ * them once they have caught up, and this step reports their lag. children/replicas.ts decides how
+ * many pods the StatefulSet gets.
  */
 import { type Facts, memberAt } from "../facts/facts.ts";
 import { describeInstance, type Instance } from "../facts/instances.ts";
@@ -19,12 +20,13 @@ export const scaleUp: Step = (facts) => {
     ? "Replacing"
     : "ScalingUp";
   const task = `${quorum.voters} of ${spec.replicas} nodes are voters`;
-  if (leaderView === null) return { type: "wait", reason, message: `${task}; waits for a leader` };
+  if (leaderView === null)
+    return { type: "wait", reason, message: `${task}; waiting for a leader` };
   const blank = facts.instances.find(
     (instance) => missing.includes(instance.name) && isReadyToJoin(instance),
   );
   if (blank !== undefined && memberAt(facts, blank) === null) {
-    const why = `${task}; ${blank.name} is blank: admits it as a learner`;
+    const why = `${task}; ${blank.name} is blank: adding it as a learner`;
     return {
       type: "act",
       reason,

@@ -1,4 +1,4 @@
-/** What one step of the plan may respond. */
+/** The signature and the result of a step. */
 import type { Action, EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { type EventReason, eventReasons, type ProgressingReason } from "../status/reasons.ts";
@@ -12,14 +12,14 @@ export type StepResult =
       readonly actions: readonly Action[];
       readonly events: readonly EventIntent[];
     }
-  /** This is wanted and cannot be done yet; steps after it may go on. */
+  /** The step can't act yet. Later steps may. */
   | { readonly type: "wait"; readonly reason: ProgressingReason; readonly message: string }
-  /** Wanted, and only a person or a change of circumstances can let it go on. */
+  /** The step needs an intervention, or a change in the cluster's state. */
   | {
       readonly type: "blocked";
       readonly reason: ProgressingReason;
       readonly message: string;
-      /** Told as an Event of this reason when the message is new. */
+      /** Reason of the Event that is recorded when the step becomes blocked. */
       readonly event: EventReason;
     };
 

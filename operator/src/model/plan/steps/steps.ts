@@ -1,7 +1,7 @@
 /**
- * The one ordered list of what a pass may do to pods, claims and store. The first step that can act
- * does; the others wait for the next pass, which sees its effect. `docs/operations/conditions.md`
- * shares this list.
+ * The steps that change pods, claims and membership, in order of priority. The first step that can
+ * act does, and the others wait for the next pass. `docs/operations/conditions.md` has the same
+ * list.
  */
 
 import type { StoreAction } from "../action.ts";
@@ -46,7 +46,7 @@ export interface StepsOutcome {
 function unlessRejected(facts: Facts, result: StepResult | null): StepResult | null {
   if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.instance ?? null)) return result;
   const needsLeader = result.actions.some(({ type }) => LEADER_REQUESTS.has(type));
-  const message = `${result.message}; waits: the leader's audit log is blocked`;
+  const message = `${result.message}; waiting: the leader's audit log is blocked`;
   return needsLeader ? { type: "wait", reason: result.reason, message } : result;
 }
 

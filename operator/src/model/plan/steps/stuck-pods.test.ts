@@ -36,7 +36,7 @@ test("a node beside a crashing sidecar isn't stuck, even if the operator can't r
   assert.equal(respond(stuckPods, { nodes, podChanges }), null);
 });
 
-test("a program that has never responded is stuck, though it runs", () => {
+test("a container that has never responded is stuck, though it runs", () => {
   const unreachable = { revision: "old", isReady: false, isStarted: false } as const;
   const scenes: readonly Scene[] = [
     { status: {}, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: unreachable } },
@@ -56,11 +56,11 @@ test("pods stay when a member runs no better with the new revision", () => {
   const podChanges = { 1: crashing, 2: { ...crashing, revision: "new" } };
   assert.match(
     String(respond(stuckPods, { nodes, podChanges })),
-    /^blocked RollFailing: .*demo-1.* they stay, because the new one doesn't run either: .*demo-2/,
+    /^blocked RollFailing: .*demo-1.* they stay because updated pods fail too: .*demo-2/,
   );
 });
 
-test("a pod that crashes doesn't wait for a new one that finds no room", () => {
+test("a pod that crashes doesn't wait for a new one that can't be scheduled", () => {
   const pending = {
     isReady: false,
     phase: "Pending",

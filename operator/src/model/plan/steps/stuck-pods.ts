@@ -1,8 +1,8 @@
 /**
- * Pods of an old revision that do not take part in the store: they crash, find no place, hang, hold
- * no data yet, or hold data that is too new for them. They are deleted first and at once, with or
- * without a quorum: nothing is lost, and the new revision may be the cure. (The StatefulSet
- * controller itself never replaces a pod that is broken at an old revision.)
+ * Deletes outdated pods that don't take part in the store: they crash, can't be scheduled, hang,
+ * are blank, or have data that is too new for them. This comes first and needs no quorum, because
+ * nothing is lost and the new revision may be the fix. The StatefulSet controller never replaces a
+ * broken pod of an old revision by itself.
  */
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
 import {
@@ -33,7 +33,7 @@ export const stuckPods: Step = (facts) => {
   return {
     type: "act",
     reason: "Rolling",
-    message: `replaces pods of an old revision: ${due.map(describeInstance).join("; ")}`,
+    message: `replacing outdated pods: ${due.map(describeInstance).join("; ")}`,
     actions,
     events: due.map((instance) => event("DeletingStuckPod", whyDeleted(instance))),
   };
@@ -54,7 +54,8 @@ function isIdle(facts: Facts, instance: Instance): boolean {
 
 /**
  * Whether an old pod is replaced although a pod of the new revision is stuck. One that is too old
- * for its data never recovers. One that crashes may hold the room that the new pod is waiting for.
+ * for its data never recovers. One that crashes may hold the resources that the new pod is waiting
+ * for.
  */
 function isBeyondHarm(facts: Facts, { pod, state }: Instance): boolean {
   if (state === "incompatible") return true;
@@ -82,11 +83,11 @@ function keep({ leaderView }: Facts, kept: readonly Instance[]): StepResult | nu
     .map((instance) => `${describeInstance(instance)}; ${whyDataIsAtRisk(instance)}`)
     .join("; ");
   const remedy = "correct them in place with kubectl set image pod/NAME node=IMAGE";
-  const message = `pods of an old revision don't run, and stay: ${pods}; ${remedy}`;
+  const message = `outdated pods aren't running, but can't be deleted: ${pods}; ${remedy}`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
-/** A member runs no better with the new revision: it would take down whoever gets it next. */
+/** Whether a member is stuck with the new revision too, which would then break the next one. */
 function isFailedCure(facts: Facts, instance: Instance): boolean {
   return (
     !isOutdated(facts, instance) &&
@@ -98,8 +99,8 @@ function isFailedCure(facts: Facts, instance: Instance): boolean {
 }
 
 function uncured(stuck: readonly Instance[], failing: Instance): StepResult {
-  const pods = `pods of an old revision don't run: ${stuck.map(describeInstance).join("; ")}`;
-  const why = `they stay, because the new one doesn't run either: ${describeInstance(failing)}`;
+  const pods = `outdated pods aren't running: ${stuck.map(describeInstance).join("; ")}`;
+  const why = `they stay because updated pods fail too: ${describeInstance(failing)}`;
   return {
     type: "blocked",
     reason: "RollFailing",
