@@ -1,11 +1,11 @@
 /**
- * JSON documents with many or large values. Their text is made in pieces, in turns with other work:
+ * JSON documents with many or large values. Their text is made in pieces, one per time slice:
  * a page of 4 MiB would otherwise hold up the event loop while it's decrypted and encoded.
  */
 import type { JsonKey } from "@kvcluster/protocol";
 import type { TaskQueue } from "../../../service/index.ts";
 
-/** The same document, whose items and keys are made when it's their turn. */
+/** The same document, whose items and keys are serialized on demand. */
 export type Lazy<T> = T extends JsonKey
   ? () => T
   : T extends object
@@ -41,13 +41,13 @@ function* textsOf(part: unknown): Generator<string, void> {
 /** The text of `document`, encoded. */
 export async function jsonPieces<T>(
   document: Lazy<T>,
-  turns: TaskQueue,
+  queue: TaskQueue,
 ): Promise<readonly Uint8Array[]> {
   const texts = textsOf(document);
   const pieces: Uint8Array[] = [];
   let isLast = false;
   while (!isLast) {
-    const piece = await turns.run(() => {
+    const piece = await queue.run(() => {
       let text = "";
       while (!isLast && text.length < PIECE_CHARS) {
         const next = texts.next();

@@ -1,4 +1,4 @@
-/** Answers that are written piece by piece: as fast as the client reads, in turns with others. */
+/** Writes streamed responses piece by piece, no faster than the client reads them. */
 import type { ServerResponse } from "node:http";
 import type { TaskQueue } from "../../../service/index.ts";
 
