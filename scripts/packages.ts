@@ -135,7 +135,7 @@ function alone(version: string): Plugin {
       onLoad({ filter: /cli\/src\/installed\.ts$/ }, () => ({
         contents: `export const version = () => ${JSON.stringify(version)};
         export const snapshotToolCommand = () => {
-          throw new Error("this command needs the node's binaries: run it with the kv in the node's image");
+          throw new Error("this needs the node's binaries: use the kv in the node's image");
         };`,
       }));
     },

@@ -13,5 +13,5 @@ export function snapshotToolCommand(): readonly string[] {
   const program = isSource ? "src/bin/snapshot-tool.ts" : "dist/snapshot-tool.js";
   const path = join(import.meta.dirname, "../../node", program);
   if (existsSync(path)) return [...process.execArgv, path];
-  throw new Error("this command needs the node's binaries: run it with the kv in the node's image");
+  throw new Error("this needs the node's binaries: use the kv in the node's image");
 }
