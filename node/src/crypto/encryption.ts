@@ -146,15 +146,15 @@ export class Encryption implements SealingKeys {
   }
 
   /** See RequestFingerprints.make. @throws CryptoError SEALING_KEY_MISSING */
-  fingerprint(asks: string, body: Uint8Array): Uint8Array {
+  fingerprint(parameters: string, body: Uint8Array): Uint8Array {
     if (this.#problem !== "") throw new CryptoError("SEALING_KEY_MISSING", this.#problem);
     const keyId = this.#sealingKey?.id ?? this.#active.id;
-    return this.#fingerprints.make(this.#ring, keyId, { asks, body });
+    return this.#fingerprints.make(this.#ring, keyId, { parameters, body });
   }
 
   /** See RequestFingerprints.matches. */
-  isFingerprintOf(fingerprint: Uint8Array, asks: string, body: Uint8Array): boolean | null {
-    return this.#fingerprints.matches(this.#ring, fingerprint, { asks, body });
+  isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null {
+    return this.#fingerprints.matches(this.#ring, fingerprint, { parameters, body });
   }
 
   /** Checks the file now, and reloads it if it has changed and is valid. */

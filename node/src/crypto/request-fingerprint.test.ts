@@ -9,7 +9,7 @@ function ringOf(...names: readonly string[]): KeyRing {
   return parseKeyRing(JSON.stringify(ring), "ring.json");
 }
 
-const content = { asks: '["PUT"]', body: Buffer.from("value") };
+const content = { parameters: '["PUT"]', body: Buffer.from("value") };
 
 test("a fingerprint is recognized after the ring got another key, and only for its request", () => {
   const fingerprints = new RequestFingerprints();
@@ -17,7 +17,7 @@ test("a fingerprint is recognized after the ring got another key, and only for i
   assert.equal(made.length, 16);
   const rotated = ringOf("new", "old");
   assert.equal(fingerprints.matches(rotated, made, content), true);
-  assert.equal(fingerprints.matches(rotated, made, { ...content, asks: '["POST"]' }), false);
+  assert.equal(fingerprints.matches(rotated, made, { ...content, parameters: '["POST"]' }), false);
   assert.equal(fingerprints.matches(rotated, made, { ...content, body: Buffer.of(1) }), false);
   assert.notDeepEqual(fingerprints.make(rotated, "new", content), made);
   assert.equal(fingerprints.matches(ringOf("new"), made, content), null, "the key is gone");

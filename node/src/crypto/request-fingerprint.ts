@@ -13,7 +13,7 @@ const BYTES = 16;
 
 export interface RequestContent {
   /** A JSON array, so that it can't be confused with the start of the body. */
-  readonly asks: string;
+  readonly parameters: string;
   readonly body: Uint8Array;
 }
 
@@ -25,11 +25,11 @@ interface Secret {
 export class RequestFingerprints {
   readonly #secrets = new WeakMap<KeyObject, Secret>();
 
-  make(ring: KeyRing, keyId: string, { asks, body }: RequestContent): Uint8Array {
+  make(ring: KeyRing, keyId: string, { parameters, body }: RequestContent): Uint8Array {
     const { tag, secret } = this.#secretOf(ring, keyId);
     const made = Buffer.allocUnsafe(BYTES);
     made.set(tag);
-    const digest = createHmac("sha256", secret).update(asks).update(body).digest();
+    const digest = createHmac("sha256", secret).update(parameters).update(body).digest();
     made.set(digest.subarray(0, BYTES - TAG_BYTES), TAG_BYTES);
     return made;
   }

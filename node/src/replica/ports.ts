@@ -311,7 +311,7 @@ export type PeerMessage =
   | {
       readonly type: "leaseRequest";
       readonly requestId: number;
-      readonly asks: readonly LeaseQuery[];
+      readonly queries: readonly LeaseQuery[];
     }
   | {
       readonly type: "leaseResponse";

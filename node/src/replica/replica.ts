@@ -155,12 +155,12 @@ export class Replica implements ReplicaService {
     return barrier;
   }
 
-  lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
+  lease(query: LeaseQuery, deadlineMs: number): Promise<number> {
     // Members that can't take the message have no leases.
-    const command = { type: "revokeLease", lease: ask.lease } as const;
+    const command = { type: "revokeLease", lease: query.lease } as const;
     const rejection = this.#memberState.rejection() ?? this.#agreement.rejection(command);
     if (rejection !== null) return Promise.reject(rejection);
-    const remaining = this.#leases.add(ask, this.#setup.runtime.monotonicMs() + deadlineMs);
+    const remaining = this.#leases.add(query, this.#setup.runtime.monotonicMs() + deadlineMs);
     this.#loop.schedule();
     return remaining;
   }

@@ -1,7 +1,10 @@
-/** The one error that request handling throws on purpose; everything else becomes INTERNAL. */
+/**
+ * `ApiError`, the expected error of request handling, and the conversion of all other errors to it.
+ * Each API maps its code to an HTTP or gRPC status.
+ */
 import type { ErrorCode } from "@kvcluster/protocol";
 
-/** What a problem document says beyond its code and detail. */
+/** Fields of the error response beside its code and detail (RFC 9457 extension members). */
 export interface ApiErrorExtras {
   readonly cause?: unknown;
   /** A write that may or may not have taken effect. */
@@ -10,9 +13,9 @@ export interface ApiErrorExtras {
   readonly reason?: string;
   /** CONDITION_FAILED: the key's modRevision, 0 when absent; revision errors: the store's. */
   readonly revision?: number;
-  /** LIMIT_REACHED: the client may go on after so long. Left out: about a second. */
+  /** LIMIT_REACHED: how long the client should wait before it retries. Default: about a second. */
   readonly waitMs?: number;
-  /** LIMIT_REACHED: the API answers when this resolves, with the milliseconds that it took. */
+  /** LIMIT_REACHED: the API holds the response until this resolves with the delay in ms. */
   readonly delay?: Promise<number>;
   /** Of a stale read that found no key: the age of what it read, in ms. */
   readonly age?: number | "unknown" | null;
@@ -20,7 +23,7 @@ export interface ApiErrorExtras {
   readonly allow?: string;
 }
 
-/** An expected rejection with a code of the error table. */
+/** An expected rejection, with a code from the protocol's error table. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly code: ErrorCode;
@@ -28,7 +31,7 @@ export class ApiError extends Error {
 
   /** @param detail what was attempted, with its values; never a stored value or a secret. */
   constructor(code: ErrorCode, detail: string, extras: ApiErrorExtras = {}) {
-    // Nobody reads the stack of a rejection, and it's a tenth of a get that finds no key.
+    // The stack is never used, and capturing it costs a tenth of a get that finds no key.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(detail, extras.cause === undefined ? undefined : { cause: extras.cause });

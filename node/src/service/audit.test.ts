@@ -132,7 +132,7 @@ test("rejections, with what was asked for", async () => {
   ]);
 });
 
-test("what administrators do, but not what they look at", async () => {
+test("administrators' changes are recorded, but not their reads", async () => {
   const entries = await auditOf(makeApi, async ({ send }) => {
     await send({ url: "/v1/status" });
     await send({ url: "/v1/cluster" });

@@ -1,6 +1,6 @@
 /**
- * What the audit log is told, and by whom: the replica and the node as the gate hands them out. So
- * whatever a client changes through them is in the log, with what came of it.
+ * The port of the audit log, and wrappers for the replica and admin ports that write to it. The
+ * gate returns only wrapped ports to writers, so every change is recorded with its outcome.
  */
 import { isUtf8 } from "node:buffer";
 import type { AuditInUse } from "@kvcluster/protocol";
@@ -16,9 +16,9 @@ export interface Peer {
   readonly remoteAddress?: string | undefined;
 }
 
-/** Who did something. */
+/** The client that an audit entry is about. */
 export interface Actor {
-  /** null: nobody's token was verified. */
+  /** null: the client isn't authenticated. */
   readonly identity: Identity | null;
   /** Empty when it isn't known. */
   readonly address: string;
@@ -32,13 +32,14 @@ interface Requester {
 /** How a socket for both families shows IPv4. */
 const MAPPED_START = "::ffff:";
 
-/** To be called before anything is awaited: a closed connection has lost its address. */
+/** Call this before awaiting anything: a closed connection no longer has an address. */
 export function actorOf({ identity, peer }: Requester): Actor {
   const address = peer?.remoteAddress ?? "";
   const isMapped = address.startsWith(MAPPED_START);
   return { identity, address: isMapped ? address.slice(MAPPED_START.length) : address };
 }
 
+/** One audited action. */
 export interface AuditEntry {
   readonly action: string;
   /** Which keys, members or leases. Never a value or a token. */
@@ -47,18 +48,23 @@ export interface AuditEntry {
   readonly outcome: string;
 }
 
+/** The audit log. auth/audit/ implements it. Calls queue the entry and don't wait for the disk. */
 export interface Audit {
   /** Prefixes whose reads are recorded, too. */
   readonly readRanges: readonly KeyRange[];
-  /** @throws ApiError OVERLOADED while nothing may happen, since it couldn't be recorded */
+  /**
+   * Call this before an audited action.
+   * @throws ApiError OVERLOADED if the log is blocked, so that the action couldn't be recorded
+   */
   admit(): void;
+  /** Records an action with its outcome. */
   record(actor: Actor, entry: AuditEntry): void;
-  /** Also records something, but not all of it when a client is rejected again and again. */
+  /** Records a rejected request. It's rate-limited per client. */
   reject(actor: Actor, entry: AuditEntry): void;
   stats(): AuditStats;
 }
 
-/** Counts are since start. */
+/** Counters since the process started. */
 export type AuditStats = AuditInUse;
 
 type Name = string | { readonly base64: string };
@@ -69,7 +75,9 @@ function nameOf(key: Uint8Array): Name {
   return isUtf8(bytes) ? bytes.toString("utf8") : { base64: bytes.toString("base64") };
 }
 
-/** Keys that an entry names. A transaction can have thousands, with 4 KiB each. */
+/**
+ * Maximum size of the keys that one entry lists. A transaction can have thousands of 4 KiB each.
+ */
 export const NAMED_BYTES_MAX = 65_536;
 /** What a key takes in an entry beside its bytes. */
 const NAME_BYTES = 16;
@@ -100,7 +108,7 @@ function rangeNames({ start, end }: KeyRange): object {
   return end === null ? { keys: [nameOf(start)] } : { start: nameOf(start), end: nameOf(end) };
 }
 
-/** What a request asked for. */
+/** Describes the key ranges of a request for an audit entry. */
 export function describeNeeds(needs: readonly Need[]): object {
   const ranges = needs.flatMap((need) => need.ranges);
   const [first] = ranges;
@@ -203,7 +211,7 @@ function describeResult(result: CommandResult): { outcome: string; about: object
 type Args<M extends keyof ReplicaPort> = Parameters<ReplicaPort[M]>;
 type Result<M extends keyof ReplicaPort> = ReturnType<ReplicaPort[M]>;
 
-/** A replica that records what its user changes. */
+/** A replica port that records its caller's proposals. */
 export class AuditedReplica implements ReplicaPort {
   readonly #replica: ReplicaPort;
   readonly #audit: Audit;
@@ -308,13 +316,15 @@ export function auditedNode(node: AdminPort, audit: Audit, actor: Actor): AdminP
   };
 }
 
+/** An action to run and record. */
 export interface Recorded<T> {
   readonly entry: Omit<AuditEntry, "outcome">;
   readonly act: () => Promise<T>;
-  /** null: it isn't worth an entry. Left out: it's OK. */
+  /** Builds the entry from the result; null skips it. Default: `entry` with the outcome OK. */
   readonly describe?: (result: T) => AuditEntry | null;
 }
 
+/** Runs an action and records its outcome. @throws as `Audit.admit`, or what the action throws */
 export async function recorded<T>(audit: Audit, actor: Actor, about: Recorded<T>): Promise<T> {
   const { entry, act, describe } = about;
   audit.admit();
@@ -334,7 +344,7 @@ export interface Rejection extends Omit<AuditEntry, "outcome"> {
   readonly error: unknown;
 }
 
-/** Records a rejection, and passes it on. */
+/** Records a rejection and rethrows its error. */
 export function reject(
   audit: Audit | null,
   requester: Requester,

@@ -1,42 +1,45 @@
 /**
- * The ports through which the API asks who is calling and whether they may. Routes never decide
- * access themselves: they state what a request needs, and one authorizer grants or rejects it.
+ * The port through which the gate authenticates and authorizes. auth/ implements it. Request
+ * handlers never decide access themselves: they state the permissions that a request needs.
  */
 import type { AccessRules, Claims, ClientLimits, Grant, Verb } from "@kvcluster/protocol";
 
 import type { KeySpan } from "../kv/index.ts";
 
-/** Keys that a request touches. */
+/**
+ * The keys in [start, end). An `end` of null means the key `start` alone, and an empty `end` means
+ * all keys from `start` on.
+ */
 export type KeyRange = KeySpan;
 
-/** A verb needed on every key of every range. `admin` needs no range: it is not bound to keys. */
+/** A verb on every key of every range. `admin` applies to the cluster and has no ranges. */
 export interface Need {
   readonly verb: Verb;
   readonly ranges: readonly KeyRange[];
 }
 
-/** Who a verified token stands for. What it was granted is the authorizer's own business. */
+/** An authenticated client. Only the authorizer knows its grants. */
 export interface Identity {
-  /** `sub` of the token, for the log. */
+  /** The token's `sub` claim, or a certificate's common name. */
   readonly subject: string;
   /** `iss` of the token; empty when it has none. */
   readonly issuer: string;
-  /** Of everybody with this subject and issuer together. Left out: none. */
+  /** Shared by all clients with this subject and issuer. Default: no limits. */
   readonly limits?: ClientLimits;
 }
 
-/** Something that a rule may allow. */
+/** An action that a rule may allow. */
 export interface Deed {
   readonly verb: Verb;
-  /** `admin` isn't bound to keys. */
+  /** Ignored for `admin`. */
   readonly key: Uint8Array;
 }
 
-/** Which rules an administrator wants to see. */
+/** Filters the rules that an administrator lists. */
 export interface AccessQuestion {
-  /** Only what allows this; null: anything. */
+  /** Only rules that allow this action; null: all. */
   readonly deed: Deed | null;
-  /** Only what matches a token with these claims; null: any token. */
+  /** Only rules that match a token with these claims; null: all. */
   readonly as: Claims | null;
 }
 
@@ -47,7 +50,7 @@ export interface Access {
   readonly grants: readonly Grant[];
 }
 
-/** Of a client, issued by one of the CAs in `tls.identityCaFile`. */
+/** A client's certificate, issued by one of the CAs in `tls.identityCaFile`. */
 export interface ClientCertificate {
   /** The subject's common name. */
   readonly commonName: string;
@@ -56,10 +59,11 @@ export interface ClientCertificate {
   readonly notAfterMs: number;
 }
 
-/** Default deny. All calls are on the hot path: synchronous, no I/O. */
+/** Denies by default. Calls are on the hot path, so they are synchronous and do no I/O. */
 export interface Authorizer<I extends Identity = Identity> {
   /**
-   * @param authorization the Authorization header as it came, undefined when absent.
+   * Verifies a bearer token (RFC 6750 §2.1).
+   * @param authorization the `Authorization` header; undefined if there is none
    * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
    */
   authenticate(authorization: string | undefined): I;
@@ -71,18 +75,18 @@ export interface Authorizer<I extends Identity = Identity> {
    */
   authorizeVerb(identity: I, verb: Verb): void;
   /**
-   * Allows when each range of each need lies wholly inside the prefixes granted for its verb.
-   * An empty `needs` is allowed to every authenticated caller.
-   * @throws ApiError FORBIDDEN, naming verb and needed range, not the keys that exist.
+   * Checks that each range lies wholly inside one prefix that is granted for its verb. An empty
+   * list is allowed to every authenticated caller.
+   * @throws ApiError FORBIDDEN, which names the verb and the range, but no key that exists
    */
   authorize(identity: I, needs: readonly Need[]): void;
   /** The same check, without an error or a line in the log. */
   allows(identity: I, need: Need): boolean;
   /**
-   * For the eyes of administrators.
-   * @throws ApiError INVALID_PARAMETER for claims that could be of several issuers
+   * Lists the effective rules. The gate shows them only to administrators.
+   * @throws ApiError INVALID_PARAMETER for claims that could belong to several issuers
    */
   rules(question: AccessQuestion): Omit<AccessRules, "quotas">;
-  /** For the caller's own eyes. @throws ApiError FORBIDDEN for a token that grants nothing */
+  /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */
   accessOf(identity: I): Access;
 }

@@ -1,6 +1,7 @@
 /**
- * The one way to a node's data and membership. Whoever asks for them says what they are going to
- * do, and is rejected unless they may. Nothing else in this directory holds the node.
+ * The gate: the only way from a request to a node's data and membership. A caller states the
+ * permissions that it needs. The gate checks them, and returns a port that records the caller's
+ * changes in the audit log: a `ReplicaPort` for data, or an `AdminPort` for this node.
  */
 import type { AccessResponse, AccessRules, Verb } from "@kvcluster/protocol";
 import type { NodeService, ReplicaService } from "../replica/index.ts";
@@ -26,47 +27,61 @@ import type {
   Identity,
   Need,
 } from "./authorization.ts";
-import type { IdempotentRequest } from "./kv/idempotency.ts";
 import { rejectionOf } from "./kv/writes.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
 import type { Consistency, ReplicaPort } from "./replica/port.ts";
 
-/** Who asks, and how long they wait. */
+/** What identifies the attempts of one request. */
+export interface IdempotentRequest {
+  /** The idempotency key that the client chose. */
+  readonly key: string;
+  /** The request's method and parameters, without its body, as a JSON array. */
+  readonly parameters: string;
+  readonly body: Uint8Array;
+}
+
+/** The client of a request. Every call of the service takes one. */
 export interface Caller {
   /** null when no token was verified: every call is rejected. */
   readonly identity: Identity | null;
+  /** How long the call may take, in ms from now. */
   readonly deadlineMs: number;
-  /** For the audit log. */
+  /** The client's connection, for the audit log. */
   readonly peer?: Peer | undefined;
-  /** Of a write that takes effect once, however often it arrives. */
+  /** Set for a write that must take effect only once, even if it's retried. */
   readonly idempotency?: IdempotentRequest;
 }
 
-/** RFC 3339 has years of four digits. A token may end later. */
+/** RFC 3339 has four-digit years, but a token may expire later. */
 const lastMomentMs = Date.UTC(9999, 11, 31);
 
 /** The issuer under which the audit log records what another member requests. */
 const MEMBER_ISSUER = "kvcluster members";
 
-/** Not bound to keys. */
+/** The `admin` verb applies to the whole cluster, so it has no ranges. */
 export const adminNeeds: readonly Need[] = [{ verb: "admin", ranges: [] }];
 
-/** What clients may know of the cluster who have any valid token. */
+/**
+ * This node's position in the cluster, which any authenticated client may see. It fills etcd's
+ * `ResponseHeader` and `StatusResponse`.
+ */
 export interface Position {
   readonly clusterId: string;
   readonly memberId: number;
-  /** 0: none is known. */
+  /** 0 if no leader is known. */
   readonly leaderId: number;
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
-  /** This node's state has everything up to here. */
+  /** The latest revision that this node has applied. */
   readonly revision: number;
   readonly isLearner: boolean;
+  /** Size of the state on disk. */
   readonly stateBytes: number;
 }
 
+/** The dependencies of the gate. */
 export interface GatePorts {
   readonly authorizer: Authorizer;
   /** null: nothing is recorded. */
@@ -74,6 +89,7 @@ export interface GatePorts {
   readonly turns: TaskQueue;
 }
 
+/** Authenticates and authorizes requests. Rejections are recorded in the audit log. */
 export class Gate {
   readonly #node: NodeService;
   readonly #authorizer: Authorizer;
@@ -93,10 +109,11 @@ export class Gate {
   }
 
   /**
-   * Checks a token, and that it grants `verb` on anything at all, before the rest of a request is
-   * read.
-   * @param verb null when it isn't known yet
-   * @throws ApiError UNAUTHENTICATED, TOKEN_…, FORBIDDEN
+   * Verifies a bearer token. APIs call this before they read the body of a request.
+   *
+   * @param authorization the `Authorization` header; undefined if there is none
+   * @param verb a verb that the token must grant on at least one key; null if it isn't known yet
+   * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID, FORBIDDEN
    */
   authenticate(authorization: string | undefined, verb: Verb | null, peer?: Peer): Identity {
     const identity = this.#identify(authorization, peer);
@@ -114,7 +131,7 @@ export class Gate {
   }
 
   /**
-   * Checks that a caller has `verb` on anything at all.
+   * Checks that a caller has `verb` on at least one key.
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN
    */
   authorizeVerb(caller: Pick<Caller, "identity" | "peer">, verb: Verb): void {
@@ -127,7 +144,10 @@ export class Gate {
     }
   }
 
-  /** @throws ApiError when it isn't valid now */
+  /**
+   * Identifies a client by a certificate that the TLS handshake has verified.
+   * @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
+   */
   authenticateCertificate(certificate: ClientCertificate, peer?: Peer): Identity {
     try {
       return this.#authorizer.authenticateCertificate(certificate);
@@ -138,7 +158,10 @@ export class Gate {
     }
   }
 
-  /** What a caller may do: nobody else's access is told. @throws ApiError FORBIDDEN */
+  /**
+   * Returns the caller's own grants, limits and expiry.
+   * @throws ApiError UNAUTHENTICATED, or FORBIDDEN if the token grants nothing
+   */
   accessOf({ identity }: Caller): AccessResponse {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     const { notAfterMs, grants } = this.#authorizer.accessOf(identity);
@@ -147,7 +170,10 @@ export class Gate {
     return { subject, issuer, expiresAt, grants, limits };
   }
 
-  /** @throws ApiError UNAUTHENTICATED, or why the node can't serve */
+  /**
+   * Returns this node's position, without contacting the leader.
+   * @throws ApiError UNAUTHENTICATED, or as `requireServing`
+   */
   positionFor({ identity }: Pick<Caller, "identity">): Position {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     const replica = this.#driver(null);
@@ -165,7 +191,10 @@ export class Gate {
     };
   }
 
-  /** The same, once this node has everything that was acknowledged before. */
+  /**
+   * Like `positionFor`, but after a read barrier.
+   * @throws ReplicaError as `ReplicaPort.readBarrier`
+   */
   async newestPositionFor(caller: Caller): Promise<Position> {
     this.positionFor(caller);
     await this.#readPort().readBarrier(caller.deadlineMs);
@@ -173,8 +202,8 @@ export class Gate {
   }
 
   /**
-   * The same for a read that names no key.
-   * @throws ApiError REVISION_COMPACTED, REVISION_IN_FUTURE, or as `catchUp`
+   * Like `positionFor`, for a read that matches no key but must meet a consistency.
+   * @throws ApiError REVISION_COMPACTED, REVISION_IN_FUTURE, or as `ReplicaPort.catchUp`
    */
   async positionAt(caller: Caller, { revision, stale }: Consistency): Promise<Position> {
     this.positionFor(caller);
@@ -189,7 +218,7 @@ export class Gate {
   }
 
   /**
-   * The rules in force that say who may do what, for an administrator.
+   * Returns the effective policies and token keys, for an administrator.
    * @throws ApiError FORBIDDEN, INVALID_PARAMETER
    */
   accessRules(caller: Caller, question: AccessQuestion): Omit<AccessRules, "quotas"> {
@@ -197,7 +226,10 @@ export class Gate {
     return this.#authorizer.rules(question);
   }
 
-  /** The node, for an administrator. @throws ApiError FORBIDDEN */
+  /**
+   * Returns this node's admin port, in any phase.
+   * @throws ApiError UNAUTHENTICATED, FORBIDDEN
+   */
   nodeForAdmin(caller: Caller): AdminPort {
     this.#check(caller, adminNeeds);
     return this.#audited(caller);
@@ -210,7 +242,8 @@ export class Gate {
   }
 
   /**
-   * Records what a caller has another member do. That one's own log only knows that a member asked.
+   * Runs and audits an action that the caller has another member execute. That member's audit log
+   * names only this node, not the caller.
    */
   async recordDelegated<T>(caller: Caller, about: Recorded<T>): Promise<T> {
     const audit = this.#audit;
@@ -270,7 +303,7 @@ export class Gate {
     return this.#writePort(caller, true);
   }
 
-  /** For leaving something out of a response. A "no" isn't recorded as a rejected request. */
+  /** Checks a permission in order to filter a response. A denial isn't audited. */
   allows({ identity }: Caller, need: Need): boolean {
     return identity !== null && this.#authorizer.allows(identity, need);
   }

@@ -1,22 +1,25 @@
 /** The port through which values are encrypted before they are proposed and decrypted when read. */
 import { ApiError } from "./api-error.ts";
 
-/** Implemented by crypto/ in the composition root. All calls are synchronous. */
+/** Authenticated encryption of values. crypto/ implements it. All calls are synchronous. */
 export interface Sealer {
-  /** Encrypts a value and binds it to its key. */
+  /**
+   * Encrypts a value and binds it to its key, so that it can't be moved to another one.
+   * @throws an error with the code SEALING_KEY_MISSING if this node lacks the cluster's current key
+   */
   seal(key: Uint8Array, value: Uint8Array): Uint8Array;
-  /** @throws any Error when the key id is unknown or the record does not authenticate. */
+  /** Decrypts a value. @throws Error if its encryption key is unknown or authentication fails */
   open(key: Uint8Array, sealed: Uint8Array): Uint8Array;
   /**
-   * 16 bytes that tell nothing about a request, but whether another one is the same.
-   * @param asks a JSON array
+   * Returns a keyed 16-byte hash that reveals only whether two requests are the same.
+   * @param parameters the request's method and parameters as a JSON array
    */
-  fingerprint(asks: string, body: Uint8Array): Uint8Array;
-  /** null when the key that made the fingerprint was deleted, at least an hour later. */
-  isFingerprintOf(fingerprint: Uint8Array, asks: string, body: Uint8Array): boolean | null;
+  fingerprint(parameters: string, body: Uint8Array): Uint8Array;
+  /** Compares a request with a fingerprint. null: the key that made it has been deleted. */
+  isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null;
 }
 
-/** The plain value of a stored one. @throws ApiError VALUE_UNREADABLE */
+/** Decrypts a stored value. @throws ApiError VALUE_UNREADABLE */
 export function openValue(sealer: Sealer, key: Uint8Array, sealed: Uint8Array): Uint8Array {
   try {
     return sealer.open(key, sealed);

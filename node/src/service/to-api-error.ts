@@ -13,22 +13,28 @@ function fromReplica(error: ReplicaError): ApiError {
   });
 }
 
+/** Returns an error's `code` property, or "" if it has none. */
 export function codeOf(error: unknown): string {
   return error instanceof Error ? String(Reflect.get(error, "code") ?? "") : "";
 }
 
-/** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
+/**
+ * Converts any error to an `ApiError`. An unexpected one becomes INTERNAL and loses its message,
+ * which belongs in the log and not in a response.
+ *
+ * @param mutates whether the call writes, so that an unexpected error leaves its outcome unknown
+ */
 export function toApiError(error: unknown, mutates: boolean): ApiError {
   if (error instanceof ApiError) return error;
   if (error instanceof ReplicaError) return fromReplica(error);
-  // Of crypto/, before anything was proposed.
+  // Encryption failed, before anything was proposed.
   if (error instanceof Error && codeOf(error) === "SEALING_KEY_MISSING") {
     return new ApiError("SEALING_KEY_MISSING", error.message, { cause: error });
   }
   const extras = { cause: error, ...(mutates ? ({ outcome: "unknown" } as const) : {}) };
-  // Of storage/, when it reads for this call.
+  // Storage failed while it read for this call.
   if (["CORRUPT", "IO"].includes(codeOf(error))) {
     return new ApiError("CORRUPT", "the disk of this node is damaged", extras);
   }
-  return new ApiError("INTERNAL", "this server failed; its log has the cause", extras);
+  return new ApiError("INTERNAL", "internal error; see the node's log for the cause", extras);
 }

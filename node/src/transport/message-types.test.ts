@@ -22,7 +22,7 @@ const messages: Omit<OneOfEach, "raft"> = {
     type: "announcement",
     announcement: { featureVersion: 1, activeKey: null, olderKeys: [] },
   },
-  leaseRequest: { type: "leaseRequest", requestId: 1, asks: [{ lease: 7n, renews: true }] },
+  leaseRequest: { type: "leaseRequest", requestId: 1, queries: [{ lease: 7n, renews: true }] },
   leaseResponse: { type: "leaseResponse", requestId: 1, remainingMs: [5000] },
   adminRequest: {
     type: "adminRequest",

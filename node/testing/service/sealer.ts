@@ -4,11 +4,12 @@ import type { Sealer } from "../../src/service/sealer.ts";
 /** AES-256-GCM with the key's name as additional data, as crypto/ does it. */
 export function makeSealer(): Sealer {
   const secret = randomBytes(32);
-  const fingerprint = (asks: string, body: Uint8Array): Uint8Array =>
-    createHmac("sha256", secret).update(asks).update(body).digest().subarray(0, 16);
+  const fingerprint = (parameters: string, body: Uint8Array): Uint8Array =>
+    createHmac("sha256", secret).update(parameters).update(body).digest().subarray(0, 16);
   return {
     fingerprint,
-    isFingerprintOf: (made, asks, body) => Buffer.compare(made, fingerprint(asks, body)) === 0,
+    isFingerprintOf: (made, parameters, body) =>
+      Buffer.compare(made, fingerprint(parameters, body)) === 0,
     seal: (key, value) => {
       const nonce = randomBytes(12);
       const cipher = createCipheriv("aes-256-gcm", secret, nonce).setAAD(key);

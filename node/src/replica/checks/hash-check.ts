@@ -106,7 +106,7 @@ export class HashCheck {
       this.#ports.storage.hashAt(index, (report) =>
         this.#reported(this.#ports.self, index, report),
       );
-      this.#ask(round);
+      this.#query(round);
     });
   }
 
@@ -132,7 +132,7 @@ export class HashCheck {
     this.#continue(this.#round);
   }
 
-  #ask({ index, reports }: Round): void {
+  #query({ index, reports }: Round): void {
     for (const { id } of this.#ports.status().configuration.members) {
       const isMissing = id !== this.#ports.self && !reports.has(id);
       if (isMissing) this.#ports.send(id, { type: "hashRequest", index });
@@ -153,7 +153,7 @@ export class HashCheck {
       this.#decide(round, comparison);
     } else if (nowMs - round.askedMs >= ASK_AGAIN_MS) {
       round.askedMs = nowMs;
-      this.#ask(round);
+      this.#query(round);
     }
   }
 

@@ -96,7 +96,7 @@ export class Lessor {
    * Renews leases, or only reports their remaining time.
    * @returns what each has left, ms; 0: it doesn't exist. null: this node doesn't lead
    */
-  async respond(asks: readonly LeaseQuery[]): Promise<readonly number[] | null> {
+  async respond(queries: readonly LeaseQuery[]): Promise<readonly number[] | null> {
     const tenure = this.#present();
     if (tenure === null) return null;
     // A process that was paused may wrongly believe that it's still the leader.
@@ -105,7 +105,7 @@ export class Lessor {
     const { timers, checkpoints } = tenure;
     timers.advance(this.#ports.monotonicMs());
     const renewed: bigint[] = [];
-    const remaining = asks.map(({ lease, renews }) => {
+    const remaining = queries.map(({ lease, renews }) => {
       if (!timers.has(lease)) this.#loadOne(tenure, lease);
       if (!renews) return timers.remainingMs(lease);
       const remainingMs = timers.renew(lease);

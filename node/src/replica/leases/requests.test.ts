@@ -36,11 +36,11 @@ test("requests between two steps go to the leader in one message", async () => {
   const one = requests.add({ lease: 1n, renews: true }, 1000);
   const other = requests.add({ lease: 2n, renews: false }, 1000);
   requests.route(status);
-  const asks = [
+  const queries = [
     { lease: 1n, renews: true },
     { lease: 2n, renews: false },
   ];
-  assert.deepEqual(sent, [{ type: "leaseRequest", requestId: 100, asks }]);
+  assert.deepEqual(sent, [{ type: "leaseRequest", requestId: 100, queries }]);
   requests.responded({ requestId: 100, remainingMs: [5000, 0] });
   assert.deepEqual(await Promise.all([one, other]), [5000, 0]);
 });
@@ -83,7 +83,7 @@ test("the leader responds to its own requests and those of other nodes", async (
   requests.receive(node(3), {
     type: "leaseRequest",
     requestId: 5,
-    asks: [{ lease: 1n, renews: false }],
+    queries: [{ lease: 1n, renews: false }],
   });
   await endOf(Promise.resolve());
   assert.deepEqual(sent, [{ type: "leaseResponse", requestId: 5, remainingMs: [9000] }]);
@@ -91,8 +91,8 @@ test("the leader responds to its own requests and those of other nodes", async (
 
 test("a node takes no more requests than its limit", async () => {
   const { requests } = requestsOf("follower");
-  const ask = { lease: 1n, renews: true };
-  const waiting = [1, 2, 3, 4].map(() => requests.add(ask, 1000));
+  const query = { lease: 1n, renews: true };
+  const waiting = [1, 2, 3, 4].map(() => requests.add(query, 1000));
   assert.equal(await endOf(waiting[3] ?? Promise.resolve()), "OVERLOADED");
   const ends = waiting.slice(0, 3).map(endOf);
   requests.abandon("SHUTTING_DOWN", "the node is shutting down");

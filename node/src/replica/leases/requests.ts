@@ -14,7 +14,7 @@ type LeaseRequest = Extract<PeerMessage, { readonly type: "leaseRequest" }>;
 type LeaseResponse = Extract<PeerMessage, { readonly type: "leaseResponse" }>;
 
 interface Waiter {
-  readonly ask: LeaseQuery;
+  readonly query: LeaseQuery;
   readonly deadlineAtMs: number;
   readonly resolve: (remainingMs: number) => void;
   readonly reject: (error: ReplicaError) => void;
@@ -78,7 +78,7 @@ export class LeaseRequests implements PendingRequests {
    * @returns what the lease has left at least, counted from this call, ms; 0: it doesn't exist
    * @throws ReplicaError OVERLOADED at the limit; DEADLINE_EXCEEDED
    */
-  add(ask: LeaseQuery, deadlineAtMs: number): Promise<number> {
+  add(query: LeaseQuery, deadlineAtMs: number): Promise<number> {
     const { requestsMax } = this.#ports;
     if (this.#waiting >= requestsMax) {
       const detail = `${this.#waiting} requests about leases wait on this node`;
@@ -86,7 +86,7 @@ export class LeaseRequests implements PendingRequests {
     }
     this.#waiting += 1;
     return new Promise((resolve, reject) => {
-      this.#joining.push({ ask, deadlineAtMs, resolve, reject, isDone: false });
+      this.#joining.push({ query, deadlineAtMs, resolve, reject, isDone: false });
     });
   }
 
@@ -99,15 +99,15 @@ export class LeaseRequests implements PendingRequests {
     const waiters = this.#joining;
     this.#joining = [];
     const requestId = this.#asked.push({ waiters });
-    const asks = waiters.map(({ ask }) => ask);
-    if (leader !== self) this.#ports.send(leader, { type: "leaseRequest", requestId, asks });
-    else this.#respond(asks, (remainingMs) => this.responded({ requestId, remainingMs }));
+    const queries = waiters.map(({ query }) => query);
+    if (leader !== self) this.#ports.send(leader, { type: "leaseRequest", requestId, queries });
+    else this.#respond(queries, (remainingMs) => this.responded({ requestId, remainingMs }));
     return [];
   }
 
   /** Handles a request from a node that believes this one is the leader. */
-  receive(from: NodeId, { requestId, asks }: LeaseRequest): void {
-    this.#respond(asks, (remainingMs) => {
+  receive(from: NodeId, { requestId, queries }: LeaseRequest): void {
+    this.#respond(queries, (remainingMs) => {
       this.#ports.send(from, { type: "leaseResponse", requestId, remainingMs });
     });
   }
@@ -155,10 +155,10 @@ export class LeaseRequests implements PendingRequests {
   rejected(): void {}
 
   #respond(
-    asks: readonly LeaseQuery[],
+    queries: readonly LeaseQuery[],
     done: (remainingMs: readonly number[] | null) => void,
   ): void {
-    this.#ports.lessor.respond(asks).then(done, () => done(null));
+    this.#ports.lessor.respond(queries).then(done, () => done(null));
   }
 
   #askAgain(): void {

@@ -101,7 +101,7 @@ export class AdminRequests implements PendingRequests {
     for (const [requestId, local] of this.#local) {
       if (local.state.type !== "waiting") continue;
       local.state = { type: "sent" };
-      if (leader === self) inputs.push(this.#ask({ type: "local", requestId }, local.request));
+      if (leader === self) inputs.push(this.#query({ type: "local", requestId }, local.request));
       else this.#ports.send(leader, { type: "adminRequest", requestId, request: local.request });
     }
     return inputs;
@@ -109,7 +109,7 @@ export class AdminRequests implements PendingRequests {
 
   /** A request that another node forwarded here. */
   receive(from: NodeId, requestId: number, request: AdminRequest): Input {
-    return this.#ask({ type: "peer", from, requestId }, request);
+    return this.#query({ type: "peer", from, requestId }, request);
   }
 
   /** The leader's response to a request that was forwarded. */
@@ -202,7 +202,7 @@ export class AdminRequests implements PendingRequests {
     return this.#count;
   }
 
-  #ask(asker: Asker, request: AdminRequest): Input {
+  #query(asker: Asker, request: AdminRequest): Input {
     const id = toRequestId("admin", this.#next());
     this.#asked.set(id, asker);
     return toInput(id, request);

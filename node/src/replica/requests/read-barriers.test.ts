@@ -6,7 +6,7 @@ import { ReadBarriers } from "./read-barriers.ts";
 
 const STATUS = statusWith();
 
-function ask(reads: ReadBarriers, nowMs: number = 0): number {
+function query(reads: ReadBarriers, nowMs: number = 0): number {
   const [input] = reads.route(STATUS, nowMs);
   assert.ok(input?.type === "readIndex");
   assert.equal(requestKind(input.id), "read");
@@ -16,7 +16,7 @@ function ask(reads: ReadBarriers, nowMs: number = 0): number {
 test("reads of one step share a barrier and wait until its index is applied", async () => {
   const reads = new ReadBarriers(10);
   const two = [reads.wait(1000), reads.wait(1000)];
-  const id = ask(reads);
+  const id = query(reads);
   assert.deepEqual(reads.route(STATUS, 0), []);
   reads.accepted(granted({ id, index: at(5) }), at(4));
   assert.equal(await endOf(Promise.race(two)), "pending");
@@ -28,21 +28,21 @@ test("reads of one step share a barrier and wait until its index is applied", as
 test("a read that comes after a barrier was asked for needs the next one", async () => {
   const reads = new ReadBarriers(10);
   const first = reads.wait(1000);
-  const id = ask(reads);
+  const id = query(reads);
   const second = reads.wait(1000);
   reads.accepted(granted({ id, index: at(1) }), at(1));
   assert.equal(await endOf(first), 1);
   assert.equal(await endOf(second), "pending");
-  assert.notEqual(ask(reads), id);
+  assert.notEqual(query(reads), id);
 });
 
 test("a dropped barrier is asked for again at the next tick, not before", async () => {
   const reads = new ReadBarriers(10);
   const read = reads.wait(1000);
-  reads.rejected([{ id: ask(reads), reason: "readDropped", detail: "test" }]);
+  reads.rejected([{ id: query(reads), reason: "readDropped", detail: "test" }]);
   assert.deepEqual(reads.route(STATUS, 0), []);
   reads.tick(STATUS, 1);
-  reads.accepted(granted({ id: ask(reads), index: at(3) }), at(3));
+  reads.accepted(granted({ id: query(reads), index: at(3) }), at(3));
   assert.equal(await endOf(read), 3);
 });
 
@@ -51,7 +51,7 @@ test("reads are rejected at their deadline, at the limit and at shutdown", async
   const short = reads.wait(10);
   const long = reads.wait(100);
   assert.equal(await endOf(reads.wait(100)), "OVERLOADED");
-  const id = ask(reads);
+  const id = query(reads);
   reads.tick(STATUS, 10);
   assert.equal(await endOf(short), "DEADLINE_EXCEEDED");
   reads.abandon("CORRUPT", "test");
@@ -64,7 +64,7 @@ test("the data's age counts from the barrier's request, not from its response", 
   const reads = new ReadBarriers(10);
   const read = reads.wait(1000);
   assert.equal(reads.ageMs(100), null);
-  const id = ask(reads, 100);
+  const id = query(reads, 100);
   reads.accepted(granted({ id, index: at(5) }), at(4));
   assert.equal(reads.ageMs(900), null, "this node still lacks an entry");
   reads.tick(STATUS, 1000);

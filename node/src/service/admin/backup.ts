@@ -30,7 +30,7 @@ function frame(chunk: Uint8Array): Uint8Array {
   return new ByteWriter(chunk.length + 4).bytes(chunk).finish();
 }
 
-/** @throws ApiError OVERLOADED when the state was replaced and had to make room */
+/** @throws ApiError OVERLOADED if the state was replaced and its old copy deleted */
 function nextChunk(source: SnapshotSource): Promise<Uint8Array | null> {
   return new Promise((resolve, reject) => {
     source.next(resolve, () => {
@@ -60,12 +60,14 @@ export async function* encodeBackup(
   return null;
 }
 
+/** An open backup, which the caller streams with `next` and then closes. */
 export class Backup {
   readonly identity: NodeIdentity;
   readonly revision: number;
-  /** Of the last entry that it contains. */
+  /** The index of the last log entry that it contains. */
   readonly index: number;
   readonly term: number;
+  /** null unless a stale backup was requested. */
   readonly age: StateAge | null;
   readonly #parts: AsyncGenerator<Uint8Array, null>;
   readonly #close: () => void;
@@ -87,13 +89,16 @@ export class Backup {
     };
   }
 
-  /** null after the last part. @throws ApiError when the backup can't be finished */
+  /**
+   * Returns the next part of the file, or null at its end.
+   * @throws ApiError OVERLOADED if the snapshot behind it had to be deleted
+   */
   async next(): Promise<Uint8Array | null> {
     const { value } = await this.#parts.next();
     return value;
   }
 
-  /** To be called once, finished or not. */
+  /** Releases the snapshot. Call it exactly once, whether or not the backup is complete. */
   close(): void {
     this.#close();
   }

@@ -46,13 +46,15 @@ import type { AdminPort, ReplicaAdmin } from "./port.ts";
 
 export type Leader = ClusterStatus["leader"];
 
-/** The recent past of this node, in spans that ended after `sinceMs`. */
+/**
+ * Returns this node's recent metrics, in intervals of at least `everyMs` that end after `sinceMs`.
+ */
 export type OwnHistory = (everyMs: number, sinceMs: number) => MemberHistory;
 
 export interface HistoryRequest {
-  /** The shortest spans that are of use. */
+  /** Minimum length of an interval. */
   readonly everyMs: number;
-  /** Milliseconds since 1970: earlier spans are known. */
+  /** Intervals that ended before this time (ms since 1970) are left out. */
   readonly sinceMs: number;
 }
 
@@ -75,7 +77,10 @@ interface ClusterPorts {
   readonly watches: Pick<Watches, "count" | "groups">;
 }
 
-/** All for administrators. @throws ApiError or ReplicaError */
+/**
+ * Every method requires the `admin` verb, and otherwise throws ApiError FORBIDDEN. Changes also
+ * throw the errors of `ReplicaService.admin`, and MEMBER_NOT_FOUND for an unknown ID or name.
+ */
 export class Cluster {
   readonly #gate: Gate;
   readonly #history: ReportQuery<HistoryRequest, MemberHistory>;
@@ -104,6 +109,7 @@ export class Cluster {
     });
   }
 
+  /** Returns the members and the leader as this node knows them, without a read barrier. */
   status(caller: Caller): ClusterStatus {
     const status = this.#gate.replicaForAdmin(caller).status();
     return clusterStatus(identityOf(this.#gate.nodeForAdmin(caller)), status);
@@ -119,12 +125,16 @@ export class Cluster {
     return this.#watches(caller, scope, null);
   }
 
-  /** Makes a cluster of this blank node. */
+  /** Starts a one-member cluster on this blank node. @throws ReplicaError ALREADY_BOOTSTRAPPED */
   async bootstrap(caller: Caller): Promise<NodeIdentity> {
     return await this.#gate.nodeForAdmin(caller).bootstrap();
   }
 
-  /** Gives this blank node the identity under which a cluster has admitted it. */
+  /**
+   * Joins this blank node to the cluster that has added it. `body` comes from the response of
+   * `add`.
+   * @throws ReplicaError ALREADY_BOOTSTRAPPED, STALE_ADMISSION
+   */
   async join(caller: Caller, body: JoinBody): Promise<NodeIdentity> {
     const request = {
       clusterId: toClusterId(body.clusterId),
@@ -134,7 +144,10 @@ export class Cluster {
     return await this.#gate.nodeForAdmin(caller).join(request);
   }
 
-  /** Admits a blank node as a learner. */
+  /**
+   * Adds a blank node as a learner (Raft dissertation §4.2.1). A retry returns the same ID.
+   * @throws ApiError INVALID_BODY, or CHANGE_REJECTED if the node's version is too old
+   */
   async add(caller: Caller, wanted: AddMemberBody): Promise<AddMemberResponse> {
     const { featureVersionSupported, ...body } = wanted;
     checkAddresses(body);
@@ -158,7 +171,7 @@ export class Cluster {
     return { index, clusterId, nodeId: index, members };
   }
 
-  /** @returns the index of the change in the log */
+  /** Promotes, demotes or removes a member. @returns the log index of the change */
   async change(
     caller: Caller,
     idOrName: string,
@@ -167,7 +180,7 @@ export class Cluster {
     return await this.#change(caller, idOrName, (nodeId) => ({ type, nodeId }));
   }
 
-  /** Changes where a member is reached. @returns the index of the change in the log */
+  /** Changes a member's addresses. @returns the log index of the change */
   async move(caller: Caller, idOrName: string, body: MemberAddressesBody): Promise<number> {
     return await this.#change(caller, idOrName, (nodeId, member) => {
       const addresses = {
@@ -179,7 +192,10 @@ export class Cluster {
     });
   }
 
-  /** @param target id or name of a voter; null: the best one */
+  /**
+   * Transfers leadership (Raft dissertation §3.10), and returns the leader afterwards.
+   * @param target the ID or name of a voter; null: the leader chooses
+   */
   async transfer(caller: Caller, target: string | null): Promise<Leader> {
     const replica = this.#gate.replicaForAdmin(caller);
     const id = target === null ? null : findMember(replica.status().raft, target).id;
@@ -187,7 +203,10 @@ export class Cluster {
     return leaderOf(replica.status().raft);
   }
 
-  /** @param durationMs null: the node isn't ready again until it restarts */
+  /**
+   * Makes this node fail its readiness probe and give up leadership. It still serves requests.
+   * @param durationMs null: until it restarts
+   */
   async drain(caller: Caller, durationMs: number | null): Promise<Leader> {
     return await drain(this.#gate.nodeForAdmin(caller), durationMs);
   }

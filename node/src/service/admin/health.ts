@@ -1,18 +1,20 @@
 /**
- * What the probes respond, for the client port and the metrics port alike. Liveness is local only
- * and must never depend on a quorum, or one partition would restart the whole cluster.
+ * The liveness, readiness and startup probes, on both the client port and the metrics port.
+ * Liveness must never depend on a quorum, or one partition would restart the whole cluster.
  */
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
 import type { NodeService } from "../../replica/index.ts";
 
 const healthPaths = ["/livez", "/readyz", "/startupz"] as const;
+/** The path of a probe, named as in the Kubernetes API server. */
 export type HealthPath = (typeof healthPaths)[number];
 
+/** Whether a request's path is that of a probe. */
 export function isHealthPath(path: string): path is HealthPath {
   return healthPaths.some((one) => one === path);
 }
 
-/** Everything found out, and whether it is good. */
+/** The outcome of a probe, with each of its checks. */
 interface Finding {
   readonly ok: boolean;
   readonly body: HealthDocument | Readiness;
@@ -24,7 +26,7 @@ function check(name: string, ok: boolean, detail: string): HealthCheck {
 }
 
 function findLiveness(node: NodeService): Finding {
-  // This code runs, so the event loop turns: there is nothing else that a restart would heal.
+  // If this code runs, the event loop is alive. A restart would fix nothing else.
   const checks = [check("eventLoop", true, `up ${Math.round(process.uptime())} s`)];
   return { ok: true, body: { ok: true, node: node.name }, checks };
 }
@@ -46,7 +48,7 @@ function findReadiness(node: NodeService): Finding {
   const ready = phase === "serving" && status?.ready === true;
   const hasIdentity = node.identity() !== null;
   const checks = [
-    check("identity", hasIdentity, hasIdentity ? "known" : "none: waits for bootstrap or join"),
+    check("identity", hasIdentity, hasIdentity ? "known" : "none: waiting for bootstrap or join"),
     check("phase", phase === "serving", phase),
     check("leader", leader !== null, leader === null ? "unknown" : leader.name),
     check("linearizableRead", status?.ready === true, notReady),
@@ -79,6 +81,7 @@ export interface HealthResponse {
   readonly body: string;
 }
 
+/** Runs the probes. They need no token and don't contact other members. */
 export class Health {
   readonly #node: NodeService;
 
@@ -86,7 +89,7 @@ export class Health {
     this.#node = node;
   }
 
-  /** @param verbose with each single check */
+  /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
     const { ok, body, checks } = finders[path](this.#node);
     return {

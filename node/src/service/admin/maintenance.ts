@@ -1,19 +1,24 @@
-/** What administrators ask of one node: its status, its state's hash, a backup. */
+/** Maintenance of one node, like etcd's Maintenance service: its status, its hash and backups. */
 import type { Alarm, NodeStatus, StateHash } from "@kvcluster/protocol";
-import { effectiveConfig } from "../../config/index.ts";
+import { type Config, effectiveConfig } from "../../config/index.ts";
 import { FEATURE_VERSION, FIRST_SETTINGS } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
+import type { Audit } from "../audit.ts";
 import type { Caller, Gate } from "../gate.ts";
 import { catchUpForBackup } from "../replica/catch-up.ts";
 import type { StaleLimit } from "../replica/port.ts";
-import type { ServicePorts } from "../service.ts";
 import { Backup } from "./backup.ts";
 import { identityOf } from "./membership.ts";
-import { certificatesInUse, valueEncryptionOf } from "./security.ts";
+import { certificatesInUse, type PortCertificates, valueEncryptionOf } from "./security.ts";
 
-type Ports = Pick<ServicePorts, "config" | "version" | "certificates" | "audit">;
+interface Ports {
+  readonly config: Config;
+  readonly version: string;
+  readonly certificates?: PortCertificates;
+  readonly audit?: Audit | null;
+}
 
-/** All for administrators. @throws ApiError or ReplicaError */
+/** Every method requires the `admin` verb, and otherwise throws ApiError FORBIDDEN. */
 export class Maintenance {
   readonly #gate: Gate;
   readonly #ports: Ports;
@@ -24,7 +29,7 @@ export class Maintenance {
     this.#ports = ports;
   }
 
-  /** Answered in every phase. */
+  /** Returns this node's status and effective configuration. It works in every phase. */
   status(caller: Caller): NodeStatus {
     const node = this.#gate.nodeForAdmin(caller);
     const replica = node.replica();
@@ -65,7 +70,10 @@ export class Maintenance {
     return [{ code: "AUDIT_LOG_BLOCKED", message }];
   }
 
-  /** Equal at equal indexes on all nodes. */
+  /**
+   * Returns the hash of this node's state. Members at the same applied index have the same hash.
+   * @throws ApiError as `requireServing`
+   */
   hash(caller: Caller): StateHash {
     const { state } = this.#gate.replicaForAdmin(caller).status();
     const { appliedIndex, appliedTerm, revision, compactRevision, keys, hash } = state;
@@ -79,7 +87,12 @@ export class Maintenance {
     };
   }
 
-  /** The caller closes it. @throws ApiError OVERLOADED when too many are open */
+  /**
+   * Opens a backup of the whole state. The caller must close it.
+   *
+   * @param stale null: it contains every write that was acknowledged before the call
+   * @throws ApiError OVERLOADED if too many are open, STALENESS_EXCEEDED, or ReplicaError
+   */
   async backup(caller: Caller, stale: StaleLimit | null): Promise<Backup> {
     const replica = this.#gate.replicaForAdmin(caller);
     const node = this.#gate.nodeForAdmin(caller);
@@ -98,7 +111,7 @@ export class Maintenance {
   #countBackup(): () => void {
     const { snapshotStreamsMax } = this.#ports.config.limits;
     if (this.#backupsOpen >= snapshotStreamsMax) {
-      throw new ApiError("OVERLOADED", `${this.#backupsOpen} backups are streamed already`);
+      throw new ApiError("OVERLOADED", `${this.#backupsOpen} backups are already in progress`);
     }
     this.#backupsOpen += 1;
     return () => {

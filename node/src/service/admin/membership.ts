@@ -1,4 +1,4 @@
-/** How members of the cluster are shown and found. Pure. */
+/** Converts members between Raft's form and the API's, and finds them by ID or name. Pure. */
 import type { ClusterMember, ClusterStatus, MemberInfo } from "@kvcluster/protocol";
 import { type Member, type RaftStatus, toIncarnation, toNodeId } from "../../raft/index.ts";
 import type { Identity as NodeIdentity, ReplicaStatus } from "../../replica/index.ts";
@@ -8,7 +8,7 @@ import type { AdminPort } from "./port.ts";
 /** All members, with what a leader knows of them. */
 function listMembers(raft: RaftStatus): readonly ClusterMember[] {
   return raft.configuration.members.map((member) => {
-    // Whole: whoever joins needs every field of the others.
+    // A joining node needs every field of the other members.
     const info: MemberInfo = member;
     if (raft.role !== "leader") return info;
     if (member.id === raft.id) return { ...info, matchIndex: raft.persistedIndex, healthy: true };
@@ -93,7 +93,7 @@ export function checkAddresses(addresses: {
   }
 }
 
-/** A member as a join body tells of it. @throws ApiError INVALID_BODY */
+/** Validates and converts a member of a join request. @throws ApiError INVALID_BODY */
 export function readMember(info: MemberInfo): Member {
   checkAddresses(info);
   return { ...info, id: toNodeId(info.id), incarnation: toIncarnation(info.incarnation) };

@@ -29,10 +29,7 @@ export function requireServing<R>(node: AdminPort, replica: R | null): R {
     case "blank":
       throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
     case "starting":
-      throw new ApiError(
-        "STARTING",
-        node.dataError() ?? "this node is recovering what is on its disk",
-      );
+      throw new ApiError("STARTING", node.dataError() ?? "this node is recovering its data");
     case "removed":
       throw new ApiError("REMOVED", "this node was removed from its cluster");
     case "corrupt":

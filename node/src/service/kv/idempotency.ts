@@ -1,7 +1,8 @@
 /**
- * Writes that take effect once, however often their request arrives: those with an idempotency key.
- * The replicated state remembers what the first one came to. A key belongs to the identity that
- * sent it, so nobody can find out which keys others use.
+ * Idempotent writes: a request with an idempotency key takes effect once, however often it's
+ * retried. The replicated state stores the result of the first attempt, like the client sessions of
+ * the Raft dissertation (§6.3). Keys are scoped to the client's identity, so a client can't find
+ * out which keys others use.
  */
 import { hash } from "node:crypto";
 import {
@@ -13,22 +14,13 @@ import {
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import type { Caller } from "../gate.ts";
+import type { Caller, IdempotentRequest } from "../gate.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
-/** A request that may arrive several times. */
-export interface IdempotentRequest {
-  /** As the client chose it. */
-  readonly key: string;
-  /** What the request asks for, as a JSON array. Its body isn't part of it. */
-  readonly asks: string;
-  readonly body: Uint8Array;
-}
-
-/** What a command came to, now or when an earlier copy of the request was carried out. */
+/** The result of a command. `isRepeated`: it's the stored result of an earlier attempt. */
 export interface Proposed {
   readonly result: CommandResult;
   readonly isRepeated: boolean;
@@ -41,6 +33,7 @@ function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
   return hash("sha256", name, "buffer").subarray(0, ID_BYTES);
 }
 
+/** Proposes clients' commands, with quotas and idempotency keys. */
 export class OnceWriter {
   readonly #sealer: Sealer;
   readonly #turns: TaskQueue;
@@ -52,7 +45,10 @@ export class OnceWriter {
     this.#quotas = quotas;
   }
 
-  /** @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError */
+  /**
+   * Proposes a command, unless it exceeds a quota or an earlier attempt already has a result.
+   * @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError
+   */
   async propose(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
     if (this.#quotas.isEmpty) return await this.#propose(replica, caller, command);
     let release = (): void => undefined;
@@ -81,7 +77,7 @@ export class OnceWriter {
     }
     if (!isRetryableCommand(command))
       throw new Error(`${command.type} can't have an idempotency key`);
-    const fingerprint = this.#sealer.fingerprint(idempotency.asks, idempotency.body);
+    const fingerprint = this.#sealer.fingerprint(idempotency.parameters, idempotency.body);
     const mark = { id: idOf(identity, idempotency), fingerprint };
     const result = await replica.propose({ type: "idempotent", mark, command }, deadlineMs);
     if (result.type !== "repeated") return { result, isRepeated: false };
@@ -89,13 +85,15 @@ export class OnceWriter {
     // After an election, thousands of retries may be settled at once, and each hashes its body.
     const first = record && (await this.#turns.run(() => this.#resultOf(record, idempotency)));
     if (first) return { result: first, isRepeated: true };
-    const why = "an earlier request with this idempotency key was carried out and just forgotten";
+    const why =
+      "an earlier request with this idempotency key was executed, but its result has just expired";
     throw new ApiError("OUTCOME_UNKNOWN", why, { outcome: "unknown" });
   }
 
   /**
-   * For a request that is rejected before it's proposed: no later copy of it can take effect.
-   * @returns what an earlier copy came to; null: there was none
+   * Records that this node rejected a request before proposing it, so that no later attempt can
+   * take effect. It does nothing without an idempotency key.
+   * @returns the result of an earlier attempt; null if there was none
    * @throws ApiError IDEMPOTENCY_KEY_REUSED, or ReplicaError
    */
   async reject(
@@ -109,13 +107,16 @@ export class OnceWriter {
   }
 
   /** null: the key that made the record's fingerprint has been deleted. */
-  #resultOf(record: IdempotencyRecord, { asks, body }: IdempotentRequest): CommandResult | null {
-    const isSame = this.#sealer.isFingerprintOf(record.fingerprint, asks, body);
+  #resultOf(
+    record: IdempotencyRecord,
+    { parameters, body }: IdempotentRequest,
+  ): CommandResult | null {
+    const isSame = this.#sealer.isFingerprintOf(record.fingerprint, parameters, body);
     if (isSame === null) return null;
     if (isSame) return record.result;
     throw new ApiError(
       "IDEMPOTENCY_KEY_REUSED",
-      "this idempotency key belongs to an earlier request that asked for something else",
+      "this idempotency key belongs to an earlier request with different content",
     );
   }
 }

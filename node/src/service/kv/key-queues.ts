@@ -4,6 +4,10 @@
  */
 import { ApiError } from "../api-error.ts";
 
+/**
+ * Runs tasks one at a time per key, in the order of their arrival. Transactions that compare the
+ * same value would otherwise all read it together, and all but one would conflict.
+ */
 export class KeyQueues {
   /** For each key, when its last task and all before it will have ended. */
   readonly #tails = new Map<string, Promise<unknown>>();
@@ -28,12 +32,12 @@ export class KeyQueues {
   }
 }
 
-async function within(waitMs: number, turn: Promise<unknown>): Promise<void> {
+async function within(waitMs: number, ready: Promise<unknown>): Promise<void> {
   const late = Promise.withResolvers<never>();
   const why = "too many transactions compare the same value; nothing was changed";
   const timer = setTimeout(() => late.reject(new ApiError("DEADLINE_EXCEEDED", why)), waitMs);
   try {
-    await Promise.race([turn, late.promise]);
+    await Promise.race([ready, late.promise]);
   } finally {
     clearTimeout(timer);
   }

@@ -1,6 +1,6 @@
 /**
- * Reads and writes of keys, for every API. A call is authorized, its values are encrypted or
- * decrypted, and it is carried out here and nowhere else.
+ * Reads and writes of keys, for every API. Each call is checked against the size limits and
+ * authorized, and its values are encrypted or decrypted here.
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import {
@@ -36,13 +36,14 @@ export interface GetRequest extends Consistency {
   readonly key: Uint8Array;
 }
 
-/** A key that exists. Its value is decrypted when it's asked for. */
+/** An existing key. Its value is decrypted on demand. */
 export interface StoredKey {
   readonly metadata: RecordMetadata;
   /** @throws ApiError VALUE_UNREADABLE */
   readonly value: () => Uint8Array;
 }
 
+/** The result of `Keys.get`. */
 export interface GetResult {
   /** null when the key doesn't exist. */
   readonly found: StoredKey | null;
@@ -54,6 +55,7 @@ export interface GetResult {
   readonly age: StateAge | null;
 }
 
+/** One page of a range of keys. */
 export interface RangeRequest extends Consistency {
   /** Inclusive. */
   readonly start: Uint8Array;
@@ -61,21 +63,26 @@ export interface RangeRequest extends Consistency {
   readonly end: Uint8Array;
   /** Where the page begins, inside the range. */
   readonly from: Uint8Array;
-  /** null: the default. A limit above the largest allowed one is lowered to it. */
+  /** Maximum number of rows, capped at `limits.pageItemsMax`. null: `limits.pageItemsDefault`. */
   readonly limit: number | null;
   readonly keysOnly: boolean;
-  /** Also count the keys from `from` on: up to `limits.countMax`, or all, whatever that takes. */
+  /** Whether to count the keys from `from` on: true stops at `limits.countMax`, "all" doesn't. */
   readonly counts: boolean | "all";
-  /** Shows keys that have it behind `start`, their common prefix, as groups. null: no groups. */
+  /**
+   * Groups keys by their prefix up to the first delimiter after `start`, like S3's common prefixes.
+   * null: no groups.
+   */
   readonly delimiter: Uint8Array | null;
   /** Default: `visible`. */
   readonly window?: HistoryWindow;
 }
 
+/** A row of a page. */
 export interface KeyOfRange extends StoredKey {
   readonly key: Uint8Array;
 }
 
+/** The result of `Keys.range`. Pass its revision with the next page to get a consistent list. */
 export interface RangePage {
   readonly rows: readonly KeyOfRange[];
   /** What the keys of each group begin with, up to the delimiter. */
@@ -83,7 +90,7 @@ export interface RangePage {
   readonly revision: Revision;
   /** There is at least one more key in the range. */
   readonly more: boolean;
-  /** null when it wasn't asked for. Truncated: there are at least so many. */
+  /** null unless it was requested. If it's truncated, `keys` is a lower bound. */
   readonly count: { readonly keys: number; readonly isTruncated: boolean } | null;
   readonly age: StateAge | null;
 }
@@ -97,6 +104,10 @@ export interface KeysPorts {
   readonly pages: Semaphore;
 }
 
+/**
+ * Gets, lists, puts, deletes, batches and compactions. Besides the errors that a method lists, it
+ * can throw those of `Gate.authorize` and of the `ReplicaPort`.
+ */
 export class Keys {
   readonly #gate: Gate;
   readonly #leases: Leases;
@@ -116,7 +127,14 @@ export class Keys {
     this.#pages = pages;
   }
 
-  /** @throws ApiError or ReplicaError; nothing has changed unless it says so */
+  /**
+   * Applies a write atomically. After an error nothing has changed, unless its outcome is
+   * "unknown".
+   *
+   * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE, DUPLICATE_KEY,
+   * CONDITION_FAILED, KEY_NOT_FOUND, RANGE_TOO_LARGE, LEASE_NOT_FOUND, LEASE_FULL, QUOTA_EXCEEDED,
+   * IDEMPOTENCY_KEY_REUSED; for a compaction REVISION_COMPACTED, REVISION_IN_FUTURE
+   */
   async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
     checkSizes(write, this.#limits);
     const replica = this.#gate.authorize(caller, needsOf(write));
@@ -126,8 +144,10 @@ export class Keys {
   }
 
   /**
-   * Writes a key that is deleted after `ttlMs`, unless the lease that it gets is renewed.
-   * @throws ApiError or ReplicaError; nothing has changed unless it says so
+   * Puts a key with a new lease of its own. The key is deleted after `ttlMs` unless the lease is
+   * renewed.
+   *
+   * @throws ApiError as `write` and `Leases.grant`
    */
   async putWithTtl(
     caller: Caller,
@@ -145,8 +165,8 @@ export class Keys {
       const earlier = this.#toResult(put, { result, isRepeated: true });
       return { ...earlier, lease: earlier.lease ?? NO_LEASE };
     }
-    // After a rejection, or an earlier copy of the request, it gets no key. Clients that try again
-    // and again must not use up all leases.
+    // The lease gets no key if the put is rejected or repeated. Revoke it then, or clients that
+    // keep retrying would use up all leases.
     const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
     const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
       async (error: unknown) => {
@@ -160,7 +180,12 @@ export class Keys {
     return { ...result, lease: result.lease ?? lease };
   }
 
-  /** @throws ApiError or ReplicaError */
+  /**
+   * Reads one key. The read is linearizable unless the request is stale or names a revision.
+   *
+   * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, REVISION_COMPACTED, REVISION_IN_FUTURE,
+   * STALENESS_EXCEEDED
+   */
   async get(caller: Caller, request: GetRequest): Promise<GetResult> {
     const { key, revision, stale } = request;
     checkKey(key, this.#limits);
@@ -183,9 +208,10 @@ export class Keys {
   }
 
   /**
-   * Reads one page of a range. Pages are built one after the other, and each is formatted before
-   * the next one is read, so that they don't fill the memory.
-   * @throws ApiError or ReplicaError
+   * Reads one page of a range, in key order.
+   *
+   * @param format builds the response. The page counts against the memory budget until it returns.
+   * @throws ApiError KEY_TOO_LARGE, REVISION_COMPACTED, REVISION_IN_FUTURE, STALENESS_EXCEEDED
    */
   async range<T>(
     caller: Caller,
@@ -219,7 +245,7 @@ export class Keys {
     });
   }
 
-  /** For a caller who may do it. */
+  /** Encrypts and proposes a write that is already authorized. */
   async #propose(caller: Caller, replica: ReplicaPort, write: Write): Promise<Proposed> {
     const endsAt = performance.now() + caller.deadlineMs;
     const command =
@@ -234,12 +260,12 @@ export class Keys {
   #toResult<W extends Write>(write: W, { result }: Proposed): ResultOf<W["type"]> {
     if (result.type === "failed") throw rejectionOf(result.code, result.revision, result.current);
     if (isResultOf<W["type"]>(write.type, result)) return result;
-    throw new Error(`a ${write.type} command came to a ${result.type} result`);
+    throw new Error(`a ${write.type} command returned a ${result.type} result`);
   }
 
   /**
-   * Checks who owns the leases that keys get. A copy of a request may come after their end.
-   * @returns what the request came to before; null: go on
+   * Checks that the caller may attach keys to these leases. A retry may arrive after they ended.
+   * @returns the result of an earlier attempt of the request; null if the write can proceed
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
   async #checkLeases(

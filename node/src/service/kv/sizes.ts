@@ -1,4 +1,4 @@
-/** Keys and values, held to this node's limits, whichever way they arrived. */
+/** Checks keys and values against this node's size limits, for every API. */
 import type { LimitsConfig } from "../../config/index.ts";
 import { ApiError } from "../api-error.ts";
 

@@ -1,6 +1,6 @@
 /**
- * What a transaction may look like, and everything that it could touch: all branches count, since
- * any of them may run. Pure.
+ * A transaction as a client sends it: its types, its validation and the permissions it requires.
+ * Like etcd, all branches count, because any of them may run. Pure.
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import {
@@ -23,9 +23,11 @@ export interface ValueComparison {
   readonly operand: Uint8Array;
 }
 
+/** A comparison of a key's metadata or value. */
 export type ClientComparison = MetadataComparison | ValueComparison;
 /** A transaction as a client sent it: nothing is encrypted or compared yet. */
 export type ClientTransaction = Transaction<ClientComparison>;
+/** A put, delete, range read or nested transaction. */
 export type ClientOperation = TransactionOperation<ClientComparison>;
 
 /** What a transaction reads and writes. */

@@ -116,9 +116,9 @@ export class TransactionView implements Disposable {
     return { target: "value", range, holds, keys: rows.length, revision: this.revision };
   }
 
-  async #read(read: Read): Promise<Rows<KvRecord>> {
+  #read(read: Read): Promise<Rows<KvRecord>> {
     const { start, end } = read.range;
-    return end === null ? await this.#readKey(start, read) : await this.#readRange(end, read);
+    return end === null ? this.#readKey(start, read) : this.#readRange(end, read);
   }
 
   async #readKey(key: Uint8Array, { keysOnly }: Read): Promise<Rows<KvRecord>> {
@@ -132,7 +132,7 @@ export class TransactionView implements Disposable {
 
   async #readRange(end: Uint8Array, { range, ...bounds }: Read): Promise<Rows<KvRecord>> {
     const { replica, memory, client, endsAtMs } = this.#ports;
-    // Hundreds of short ranges must not take one turn of the event loop.
+    // Hundreds of short ranges must not block the event loop.
     await nextTurn();
     return await memory.pages.run(client, endsAtMs - performance.now(), async () => {
       const place = { start: range.start, end, revision: this.#revision };

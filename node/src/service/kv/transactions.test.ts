@@ -360,7 +360,7 @@ test("replicas don't read the ranges that only feed a response", async (t) => {
   );
 });
 
-test("comparisons of one value take turns, and only a winner takes an entry", async () => {
+test("comparisons of one value are queued, and only a winner takes an entry", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old")] });
@@ -442,7 +442,7 @@ test("the deadline doesn't cost a committed transaction its response", async (t)
   }
 });
 
-test("lists are answered while transactions wait for the cluster", async () => {
+test("lists are served while transactions wait for the cluster", async () => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   const { memory } = store.api.node;
   const gate = Promise.withResolvers<void>();
@@ -455,7 +455,7 @@ test("lists are answered while transactions wait for the cluster", async () => {
   await Promise.all(waiting);
 });
 
-test("committed transactions that find no memory for their reads take turns", async () => {
+test("committed transactions that find no memory for their reads are queued", async () => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
   let [held, heldMax] = [0, 0];
@@ -473,11 +473,11 @@ test("committed transactions that find no memory for their reads take turns", as
   assert.ok(heldMax <= 2, `${heldMax} values were in memory at once`);
 });
 
-test("a copy of a transaction needs no more room than the first one", async () => {
+test("a retried transaction needs no more quota than the first attempt", async () => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   const keys = ["a/1", "a/2", "a/3"];
   for (const key of keys) await store.run({ success: [put(key, "x".repeat(1_000_000))] });
-  const idempotency = { key: "once", asks: "[]", body: bytes("") };
+  const idempotency = { key: "once", parameters: "[]", body: bytes("") };
   const missing = version("missing", ">", 0);
   const parts = { comparisons: [missing], failure: [read(under("a")), put("copy", "1")] };
   const run = () =>
@@ -486,7 +486,7 @@ test("a copy of a transaction needs no more room than the first one", async () =
   assert.equal((await run()).revision, first.revision);
 });
 
-test("a transaction whose response finds no room is not reported as rejected", async (t) => {
+test("a transaction whose response finds no memory is not reported as rejected", async (t) => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   const large = "x".repeat(700_000);
   await store.run({ success: [put("a", large), put("b", large)] });

@@ -57,6 +57,7 @@ export interface TransactionRequest extends ClientTransaction {
   readonly stale?: StaleLimit | null;
 }
 
+/** Which branch ran, and the results of its operations in order. */
 export interface TransactionResult extends Outcome<KeyOfRange> {
   /** Of all effects and all results. */
   readonly revision: Revision;
@@ -102,6 +103,7 @@ function timed({ caller, endsAtMs }: Call): Caller {
   };
 }
 
+/** Transactions with the semantics of etcd's `Txn`: compare, then run one of two branches. */
 export class Transactions {
   readonly #gate: Gate;
   readonly #ports: TransactionsPorts;
@@ -118,9 +120,13 @@ export class Transactions {
   }
 
   /**
-   * Runs a transaction. The caller needs the rights for all branches.
-   * @param format builds the response; the memory of the result counts until it returns
-   * @throws ApiError or ReplicaError; nothing has changed unless its outcome is "unknown"
+   * Runs a transaction atomically. The caller needs the permissions for all branches. After an
+   * error nothing has changed, unless its outcome is "unknown".
+   *
+   * @param format builds the response. The result counts against the memory budget until it
+   * returns.
+   * @throws ApiError INVALID_BODY (it names no key), RANGE_TOO_LARGE, DEADLINE_EXCEEDED,
+   * VALUE_UNREADABLE, or as `Keys.write`
    */
   async run<T>(caller: Caller, request: TransactionRequest, format: Format<T>): Promise<T> {
     checkTransaction(request, this.#ports.limits);
@@ -151,7 +157,7 @@ export class Transactions {
         throw responseError(error, result, isRepeated);
       });
     }
-    if (result.type !== "failed") throw new Error(`a transaction came to a ${result.type} result`);
+    if (result.type !== "failed") throw new Error(`a transaction returned a ${result.type} result`);
     if (result.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
     const denials = result.code === "LEASE_NOT_FOUND" ? [...denied.values()] : [];
     throw denials[0] ?? rejectionOf(result.code, result.revision, result.current);
@@ -260,7 +266,7 @@ export class Transactions {
     return rewrite(transaction, { comparison: (one) => one, put: (put) => sealed.get(put) ?? put });
   }
 
-  /** With an idempotency key, no later copy of the request may write where this one didn't. */
+  /** With an idempotency key, no later attempt of the request may write where this one didn't. */
   async #noteReadOnly(
     call: Call,
     { revision, succeeded }: Pick<Decision, "revision" | "succeeded">,
@@ -275,7 +281,7 @@ export class Transactions {
     return await this.#ports.writer.propose(call.replica, timed(call), command);
   }
 
-  /** What an earlier copy of the request did may be the very reason for the failure. */
+  /** An earlier attempt of the request may have caused the failure: then its result counts. */
   async #noteFailure(call: Call, code: CommandFailure): Promise<Proposed> {
     const earlier = await this.#ports.writer.reject(call.replica, timed(call), code);
     const none = toRevision(0);
@@ -310,7 +316,7 @@ export class Transactions {
     throw rejectionOf(evaluated.code, view.revision);
   }
 
-  /** Runs `use` with a view. If memory is short, it runs it again when its turn has come. */
+  /** Runs `use` with a view. If memory is short, it queues and runs `use` again. */
   async #withView<T>(
     { caller, replica, endsAtMs }: Call,
     revision: Revision | null,
@@ -386,7 +392,7 @@ function responseError(
 ): unknown {
   if (!(cause instanceof ApiError)) return cause;
   if (isRepeated && cause.code === "REVISION_COMPACTED") {
-    const why = "is compacted; it was carried out before, and nothing was changed now";
+    const why = "is compacted; it was executed before, and nothing was changed now";
     return new ApiError(cause.code, `what the transaction has read ${why}`, { revision });
   }
   if (changes === 0) return cause;

@@ -1,6 +1,6 @@
 /**
- * What clients can write: commands whose values aren't encrypted yet, what each needs, and how it
- * is encrypted. A new kind of write has to be added to every function here.
+ * The writes of clients: their permissions, size limits, encryption and errors. A new kind of write
+ * must be added to every function here.
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import type {
@@ -38,7 +38,7 @@ const resultTypes: ResultTypes = {
   compact: "compacted",
 };
 
-/** What a write comes to when it isn't rejected. */
+/** The result of a successful write. */
 export type ResultOf<T extends WriteType> = Extract<
   CommandResult,
   { readonly type: ResultTypes[T] }
@@ -55,7 +55,7 @@ function one(key: Uint8Array): KeyRange {
   return { start: key, end: null };
 }
 
-/** Everything that a write touches. */
+/** The permissions that a write requires. */
 export function needsOf(write: Write): readonly Need[] {
   switch (write.type) {
     case "put":
@@ -72,7 +72,7 @@ export function needsOf(write: Write): readonly Need[] {
 
 const noLeases: readonly bigint[] = [];
 
-/** The leases that a write gives keys to. */
+/** The leases that a write attaches keys to. */
 export function leasesOf(write: Write): readonly bigint[] {
   if (write.type === "put") return leasesOfOne(write);
   return write.type === "batch" ? [...new Set(write.operations.flatMap(leasesOfOne))] : noLeases;
@@ -91,7 +91,7 @@ export function seal(write: Exclude<Write, Batch>, sealer: Sealer): Command {
   return write.type === "put" ? { ...write, value: sealer.seal(write.key, write.value) } : write;
 }
 
-/** The same for all values of a batch. The largest would hold up everything else for too long. */
+/** Encrypts a batch in time slices: a large one would block the event loop. */
 export async function sealBatch(batch: Batch, sealer: Sealer, turns: TaskQueue): Promise<Command> {
   const operations = await turns.map(batch.operations, (operation) =>
     operation.type === "put"
@@ -133,11 +133,15 @@ export function checkBatchLength(operations: number, { batchOperationsMax }: Lim
   throw batchTooLarge(batchOperationsMax);
 }
 
+/** The error for a batch with more than `operationsMax` operations. */
 export function batchTooLarge(operationsMax: number): ApiError {
   return new ApiError("BATCH_TOO_LARGE", `more operations than the limit of ${operationsMax}`);
 }
 
-/** @param current CONDITION_FAILED: the key's modRevision, 0 when absent. */
+/**
+ * Converts a failure of the state machine or the reader to its API error.
+ * @param current for CONDITION_FAILED: the key's modRevision, 0 if it doesn't exist
+ */
 export function rejectionOf(
   code: CommandFailure | ReadFailure,
   revision: number,
@@ -158,11 +162,14 @@ export function rejectionOf(
     case "KEY_NOT_FOUND":
       return new ApiError(code, "a put keeps the value or lease of a missing key");
     case "LEASE_EXISTS":
-      return new ApiError(code, "there is a lease with this ID already");
+      return new ApiError(code, "a lease with this ID already exists");
     case "LEASE_NOT_FOUND":
-      return new ApiError(code, "the lease doesn't exist: it expired, was revoked or never was");
+      return new ApiError(
+        code,
+        "the lease doesn't exist: it has expired, was revoked or was never granted",
+      );
     case "LEASE_FULL":
-      return new ApiError(code, "the lease has so many keys that it can't take another one");
+      return new ApiError(code, "the lease already has the maximum number of keys");
     case "TOO_MANY_LEASES":
       return new ApiError(code, "the cluster has as many leases as limits.leasesMax allows");
     case "QUOTA_EXCEEDED":
@@ -172,9 +179,9 @@ export function rejectionOf(
       return new ApiError("SEALING_KEY_MISSING", `${why}; nothing was changed`);
     }
     case "DUPLICATE_KEY":
-      return new ApiError(code, "an operation names a key that an earlier one names");
+      return new ApiError(code, "two operations name the same key");
     case "REVISION_COMPACTED":
-      return new ApiError(code, "the revision asked for is compacted", { revision });
+      return new ApiError(code, "the requested revision has been compacted", { revision });
     case "REVISION_IN_FUTURE":
       return new ApiError(code, `the store is at revision ${revision}`, { revision });
   }

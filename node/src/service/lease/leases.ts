@@ -1,6 +1,7 @@
 /**
- * Leases, for every API. A lease belongs to the identity that created it: only this one, or an
- * administrator, can renew it, end it or give it keys.
+ * Leases, for every API, with the semantics of etcd's Lease service. Unlike in etcd, a lease
+ * belongs to the identity that created it. Only its owner or an administrator can renew it, revoke
+ * it or attach keys to it.
  */
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../../config/index.ts";
@@ -13,7 +14,7 @@ import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 
-/** A lease with what only the leader knows, and its keys. */
+/** A lease with its remaining time, and those of its keys that the caller may see. */
 export interface LeaseDetails {
   readonly ttlMs: number;
   /** Counted from the call. */
@@ -47,6 +48,7 @@ export interface LeasesPorts {
   readonly clients: Clients;
 }
 
+/** Besides the errors that a method lists, it can throw those of `Gate.authorizeLeases`. */
 export class Leases {
   readonly #gate: Gate;
   readonly #writer: OnceWriter;
@@ -61,7 +63,10 @@ export class Leases {
   }
 
   /**
-   * @param lease null: with a new ID
+   * Creates a lease that expires after `ttlMs` unless it's renewed.
+   *
+   * @param lease its ID; null: a random one below 2^53
+   * @returns the ID
    * @throws ApiError LEASE_EXISTS, LIMIT_REACHED, TOO_MANY_LEASES, or ReplicaError
    */
   async grant(caller: Caller, lease: bigint | null, ttlMs: number): Promise<bigint> {
@@ -80,9 +85,10 @@ export class Leases {
   }
 
   /**
-   * After a grant has failed: an earlier copy of the same request may have taken the last lease.
+   * Call this after a grant has failed: an earlier attempt of the same request may have taken the
+   * last lease.
    * @param replica where the request is proposed
-   * @returns the result of that copy
+   * @returns the result of that attempt
    * @throws `error` if there was none, or if it isn't about a limit on leases
    */
   async findEarlierCopy(
@@ -109,16 +115,16 @@ export class Leases {
     const { leasesMax } = this.#limits;
     const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
     const { result } = await this.#writer.propose(replica, caller, command);
-    // A copy of the request gets the lease of the first one.
+    // A retry gets the lease of the first attempt.
     if (result.type === "granted") return result.lease;
-    if (result.type !== "failed") throw new Error(`a new lease came to ${result.type}`);
+    if (result.type !== "failed") throw new Error(`granting a lease returned ${result.type}`);
     if (result.code !== "TOO_MANY_LEASES") throw rejectionOf(result.code, result.revision);
     const detail = `the cluster has ${(await replica.summary()).leases} leases`;
     const remedy = "revoke some, give several keys one lease, or raise the limit";
     throw new ApiError(result.code, `${detail}, and limits.leasesMax is ${leasesMax}: ${remedy}`);
   }
 
-  /** Ends a lease that nobody but this node knows. If that fails, it ends by itself. */
+  /** Revokes a lease that no client knows of. If that fails, the lease expires by itself. */
   async discard(
     { identity, deadlineMs }: Caller,
     replica: ReplicaPort,
@@ -132,18 +138,21 @@ export class Leases {
   }
 
   /**
-   * @returns what the lease has left at least, counted from the call, ms
+   * Resets a lease to its full TTL.
+   *
+   * @returns a lower bound on its remaining time in ms, counted from the call
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
   async renew(caller: Caller, id: bigint): Promise<number> {
     const { replica } = await this.#find(caller, id);
-    return await this.#ask(replica, { lease: id, renews: true }, caller);
+    return await this.#query(replica, { lease: id, renews: true }, caller);
   }
 
   /**
-   * Renews many leases with one round of each kind for all.
-   * @returns what each has left, ms, or 0 if it's missing or has another owner; and a revision from
-   * before the renewals that includes every write acknowledged before the call
+   * Renews many leases with one read barrier and one request to the leader.
+   *
+   * @returns the remaining time of each in ms, or 0 if it's missing or has another owner; and a
+   * revision from before the renewals that includes every write acknowledged before the call
    * @throws ApiError FORBIDDEN, or ReplicaError
    */
   async renewAll(
@@ -158,10 +167,10 @@ export class Leases {
     return { remainingMs: await Promise.all(ids.map(renew)), revision };
   }
 
-  /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError */
+  /** Reads a lease linearizably. @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError */
   async get(caller: Caller, id: bigint): Promise<LeaseDetails> {
     const { replica, ttlMs } = await this.#find(caller, id);
-    const remainingMs = await this.#ask(replica, { lease: id, renews: false }, caller);
+    const remainingMs = await this.#query(replica, { lease: id, renews: false }, caller);
     await replica.readBarrier(caller.deadlineMs);
     // An administrator, or the owner with another token, may have attached keys of any prefix.
     const isVisible = (start: Uint8Array): boolean =>
@@ -172,7 +181,9 @@ export class Leases {
   }
 
   /**
-   * Ends a lease and deletes its keys, which the caller must be allowed to write.
+   * Revokes a lease and deletes its keys, which the caller must be allowed to write.
+   *
+   * @returns the revision of the deletion and the number of deleted keys
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
   async revoke(caller: Caller, id: bigint): Promise<{ revision: number; deleted: number }> {
@@ -187,12 +198,15 @@ export class Leases {
     }
     const result = await replica.propose({ type: "revokeLease", lease: id }, caller.deadlineMs);
     if (result.type === "failed") throw rejectionOf(result.code, result.revision);
-    if (result.type !== "deleted") throw new Error(`a revoked lease came to ${result.type}`);
+    if (result.type !== "deleted") throw new Error(`revoking a lease returned ${result.type}`);
     if (caller.identity !== null) this.#clients.endLease(caller.identity, id);
     return { revision: result.revision, deleted: result.count };
   }
 
-  /** The first `max` leases from an ID on, of all owners. @throws ApiError FORBIDDEN */
+  /**
+   * Lists at most `max` leases of all owners from an ID on, for an administrator.
+   * @throws ApiError FORBIDDEN, or ReplicaError
+   */
   async list(caller: Caller, from: bigint, max: number): Promise<readonly LeaseRow[]> {
     const replica = this.#gate.authorize(caller, adminNeeds);
     await replica.readBarrier(caller.deadlineMs);
@@ -242,8 +256,8 @@ export class Leases {
     return lease;
   }
 
-  async #ask(replica: ReplicaPort, ask: LeaseQuery, { deadlineMs }: Caller): Promise<number> {
-    const remainingMs = await replica.timeToLive(ask, deadlineMs);
+  async #query(replica: ReplicaPort, query: LeaseQuery, { deadlineMs }: Caller): Promise<number> {
+    const remainingMs = await replica.timeToLive(query, deadlineMs);
     if (remainingMs === 0) throw rejectionOf("LEASE_NOT_FOUND", 0);
     return remainingMs;
   }

@@ -15,8 +15,8 @@ import { prefixEnd } from "../../kv/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyRange } from "../authorization.ts";
-import type { Caller, Gate } from "../gate.ts";
-import type { IdempotentRequest, OnceWriter } from "../kv/idempotency.ts";
+import type { Caller, Gate, IdempotentRequest } from "../gate.ts";
+import type { OnceWriter } from "../kv/idempotency.ts";
 import type { KeyOfRange, Keys, RangePage } from "../kv/keys.ts";
 import type { ClientTransaction } from "../kv/transaction-shape.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
@@ -85,6 +85,7 @@ const TEMPORARY: ReadonlySet<string> = new Set([
 
 const noBytes = new Uint8Array(0);
 
+/** The server side of etcd's Lock and Election services. */
 export class Locks {
   readonly #gate: Gate;
   readonly #ports: LocksPorts;
@@ -97,7 +98,8 @@ export class Locks {
   }
 
   /**
-   * Waits until the contender holds the lock. A contender that has a key already keeps its place.
+   * Waits until the contender holds the lock. A contender that has a key already keeps its
+   * position.
    * @returns its key, and a revision at which it held the lock
    * @throws ApiError LEASE_NOT_FOUND if its key is deleted while it waits; the signal's reason; or
    * what a transaction and a watch throw
@@ -108,12 +110,16 @@ export class Locks {
     return await acquiring.finally(() => this.#acquiring.delete(acquiring));
   }
 
-  /** Resolves when the calls that have been aborted had their time to remove their keys. */
+  /** Resolves when all aborted calls have had time to remove their keys. For shutdown. */
   async idle(): Promise<void> {
     await Promise.allSettled(this.#acquiring);
   }
 
-  /** @param revision null: the current one. @throws ApiError or ReplicaError */
+  /**
+   * Returns the holder of a lock, or the leader of an election.
+   * @param revision null: the current one
+   * @throws ApiError as `Keys.range`
+   */
   async holderOf(caller: Caller, name: Uint8Array, revision: number | null): Promise<Holder> {
     let first: KeyOfRange | null = null;
     const at = await this.#scan(caller, { name, revision, stale: null, keysOnly: false }, (row) => {
@@ -237,7 +243,8 @@ export class Locks {
       await this.#run({ ...caller, idempotency: removalOf(joined) }, removal);
       return;
     }
-    // If the key is the first one, an earlier call may have told its client that it holds the lock.
+    // If the key is the first one, an earlier call may have reported that its client holds the
+    // lock.
     const operand = joined.createRevision - 1;
     await this.#run(caller, {
       comparisons: [
@@ -346,7 +353,7 @@ export function ifCreatedAt({ key, createRevision: operand }: QueueEntry): Clien
 function idempotent(name: string): IdempotentRequest {
   return {
     key: `lock\n${name}`,
-    asks: "[]",
+    parameters: "[]",
     body: noBytes,
   };
 }

@@ -55,7 +55,7 @@ export async function catchUpForBackup(
   return await catchUp(replica, { revision: null, stale }, deadlineMs);
 }
 
-/** Reads that need a newer state at the same time share one question to the leader. */
+/** Concurrent reads that need a newer state share one read barrier. */
 async function boundAge(
   replica: Driver,
   { maxAgeMs }: StaleLimit,

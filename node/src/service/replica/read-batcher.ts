@@ -1,6 +1,7 @@
 /**
- * Joins linearizable gets: all that arrive in one turn of the event loop share one read barrier and
- * one crossing into the store. A get never joins a barrier that was asked for before it arrived.
+ * Batches linearizable gets: those that arrive in one iteration of the event loop share one read
+ * barrier and one call to the storage engine. A get never joins a barrier that was requested before
+ * it arrived.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ReplicaService } from "../../replica/index.ts";
@@ -26,13 +27,10 @@ interface Batch {
   readonly waiters: Waiter[];
 }
 
-/**
- * Records of the first of `keys`, as many as one read may give, as they are applied now, with the
- * revision to tell.
- */
+/** Implements `ReplicaPort.getMany` synchronously. */
 export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]): CurrentRecords {
   const records = replica.reader.getMany(keys);
-  // The store may have applied more than the driver has heard of; what was read is the witness.
+  // Storage may have applied more than the driver knows, and the records then show it.
   let revision: number = replica.status().state.revision;
   for (const record of records) {
     if (record !== undefined && record.modRevision > revision) revision = record.modRevision;
@@ -46,7 +44,7 @@ export class ReadBatcher {
   readonly #keysMax: number;
   #joining: Batch[] = [];
 
-  /** @param keysMax keys in one crossing: a longer batch is split, so the loop is not held up. */
+  /** @param keysMax maximum keys per engine call, so that a long batch doesn't block the loop */
   constructor(replica: ReplicaService, turns: TaskQueue, keysMax: number) {
     this.#replica = replica;
     this.#turns = turns;

@@ -65,7 +65,7 @@ const changes = codeTable<MembershipChange["type"]>("membership change", {
 /** Sequence, expiry and data length of a forwarded proposal. */
 const PROPOSAL_HEADER_BYTES = 20;
 /** A lease and what is asked about it. */
-const ASK_BYTES = 9;
+const LEASE_QUERY_BYTES = 9;
 
 /** Estimates the bytes that a message takes in a queue, without encoding it. */
 export function queuedBytes(message: PeerMessage): number {
@@ -76,7 +76,7 @@ export function queuedBytes(message: PeerMessage): number {
   if (message.type === "forward") {
     for (const proposal of message.proposals) bytes += PROPOSAL_HEADER_BYTES + proposal.data.length;
   }
-  if (message.type === "leaseRequest") bytes += ASK_BYTES * message.asks.length;
+  if (message.type === "leaseRequest") bytes += LEASE_QUERY_BYTES * message.queries.length;
   if (message.type === "leaseResponse") bytes += 8 * (message.remainingMs?.length ?? 0);
   if (message.type === "forwardRejected") bytes += 8 * message.sequences.length;
   return bytes;
@@ -105,8 +105,8 @@ export function writePeerMessage(out: SegmentWriter, message: PeerMessage): void
       writeAnnouncement(out.fields, message.announcement);
       return;
     case "leaseRequest":
-      out.fields.u64(message.requestId).u32(message.asks.length);
-      for (const { lease, renews } of message.asks) {
+      out.fields.u64(message.requestId).u32(message.queries.length);
+      for (const { lease, renews } of message.queries) {
         out.fields.big64(lease);
         writeBoolean(out.fields, renews);
       }
@@ -182,7 +182,7 @@ function readBody(
     case "announcement":
       return { type, announcement: readAnnouncement(reader) };
     case "leaseRequest":
-      return { type, requestId: reader.u64(), asks: readAsks(reader) };
+      return { type, requestId: reader.u64(), queries: readLeaseQueries(reader) };
     case "leaseResponse": {
       const requestId = reader.u64();
       const isLeader = readBoolean(reader);
@@ -238,13 +238,13 @@ function readProposals(reader: ByteReader): ForwardedProposal[] {
   return proposals;
 }
 
-function readAsks(reader: ByteReader): LeaseQuery[] {
+function readLeaseQueries(reader: ByteReader): LeaseQuery[] {
   const count = reader.u32();
-  const asks: LeaseQuery[] = [];
+  const queries: LeaseQuery[] = [];
   for (let at = 0; at < count; at += 1) {
-    asks.push({ lease: reader.big64(), renews: readBoolean(reader) });
+    queries.push({ lease: reader.big64(), renews: readBoolean(reader) });
   }
-  return asks;
+  return queries;
 }
 
 function readSequences(reader: ByteReader): number[] {

@@ -236,7 +236,7 @@ const others: { readonly [Type in Rest]: () => PeerMessage } = {
   leaseRequest: () => ({
     type: "leaseRequest",
     requestId: count(),
-    asks: list(() => ({ lease: BigInt(count()) << 11n, renews: flag() })),
+    queries: list(() => ({ lease: BigInt(count()) << 11n, renews: flag() })),
   }),
   leaseResponse: () => ({
     type: "leaseResponse",

@@ -34,6 +34,6 @@ export function readIdempotency(
   const key = text.startsWith('"') ? text.slice(1, -1) : text;
   const query = target.query.split("&").filter(isPartOfRequest);
   const conditions = [headers["if-match"] ?? null, headers["if-none-match"] ?? null];
-  const asks = JSON.stringify([method, target.route, target.key, query, conditions]);
-  return { idempotency: { key, asks, body } };
+  const parameters = JSON.stringify([method, target.route, target.key, query, conditions]);
+  return { idempotency: { key, parameters, body } };
 }
