@@ -16,7 +16,7 @@ import {
   type TestDirectory,
 } from "../../testing/auth/auth.ts";
 import { ApiError } from "../service/api-error.ts";
-import type { Need } from "../service/authorization.ts";
+import type { Permission } from "../service/authorization.ts";
 import { type Auth, openAuth } from "./auth.ts";
 import { AuthConfigurationError, FAILURE_LINES_MAX } from "./failures.ts";
 import { RECENT_HEADERS_MS } from "./tokens/token-cache.ts";
@@ -56,7 +56,7 @@ function codeOf(work: () => void): string {
   }
 }
 
-function mayDo(opened: Opened, claims: object, needs: readonly Need[]): string {
+function mayDo(opened: Opened, claims: object, needs: readonly Permission[]): string {
   const { authorizer } = opened.auth;
   const token = signToken(opened.signer, { ...goodClaims(), ...claims });
   return codeOf(() => authorizer.authorize(authorizer.authenticate(`Bearer ${token}`), needs));
@@ -69,14 +69,14 @@ test("each range of each need must be granted", async () => {
     start: bytes(name),
     end: null,
   });
-  const check = (needs: readonly Need[]): string => mayDo(opened, {}, needs);
+  const check = (needs: readonly Permission[]): string => mayDo(opened, {}, needs);
   assert.equal(check([{ verb: "write", ranges: [key("app/a"), key("app/b")] }]), "allowed");
   assert.equal(check([{ verb: "write", ranges: [key("app/a"), key("apq/b")] }]), "FORBIDDEN");
   const range = { start: bytes("app/a"), end: bytes("app0") };
   assert.equal(check([{ verb: "read", ranges: [range] }]), "allowed");
   const wide = { start: bytes("app/a"), end: bytes("app1") };
   assert.equal(check([{ verb: "read", ranges: [range, wide] }]), "FORBIDDEN");
-  const mixed: Need[] = [
+  const mixed: Permission[] = [
     { verb: "read", ranges: [key("app/a")] },
     { verb: "write", ranges: [key("other")] },
   ];
@@ -86,19 +86,19 @@ test("each range of each need must be granted", async () => {
 test("admin needs the verb on the empty prefix; other verbs there do not include it", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
-  const admin: Need[] = [{ verb: "admin", ranges: [] }];
+  const admin: Permission[] = [{ verb: "admin", ranges: [] }];
   const kv = (prefix: string, ...verbs: string[]): object => ({ kv: [{ prefix, verbs }] });
   assert.equal(mayDo(opened, kv("", "admin"), admin), "allowed");
   assert.equal(mayDo(opened, kv("app/", "admin"), admin), "FORBIDDEN");
   assert.equal(mayDo(opened, kv("", "read", "write"), admin), "FORBIDDEN");
-  const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("a"), end: null }] }];
+  const read: Permission[] = [{ verb: "read", ranges: [{ start: bytes("a"), end: null }] }];
   assert.equal(mayDo(opened, kv("", "admin"), read), "FORBIDDEN");
 });
 
 test("a token without grants gets nothing, and a need without a key neither", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
-  const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("app/a"), end: null }] }];
+  const read: Permission[] = [{ verb: "read", ranges: [{ start: bytes("app/a"), end: null }] }];
   assert.equal(mayDo(opened, { kv: undefined }, read), "FORBIDDEN");
   assert.equal(mayDo(opened, { kv: [] }, read), "FORBIDDEN");
   assert.equal(mayDo(opened, {}, [{ verb: "write", ranges: [] }]), "FORBIDDEN");
@@ -149,7 +149,7 @@ test("times have codes of their own", async () => {
 test("policies and keys are taken again without a restart, for tokens in use too", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
-  const read: Need[] = [{ verb: "read", ranges: [{ start: bytes("new/a"), end: null }] }];
+  const read: Permission[] = [{ verb: "read", ranges: [{ start: bytes("new/a"), end: null }] }];
   assert.equal(mayDo(opened, {}, read), "FORBIDDEN");
   const match = { iss: ISSUER, sub: "alice" };
   const grants = [{ prefix: "new/", verbs: ["read"] }];

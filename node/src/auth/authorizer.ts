@@ -3,7 +3,7 @@
  * only an error code; the reason goes to the log and the metrics.
  */
 import type { ErrorCode, Verb } from "@kvcluster/protocol";
-import type { Authorizer, KeyRange, Need } from "../service/index.ts";
+import type { Authorizer, KeyRange, Permission } from "../service/index.ts";
 import { ApiError } from "../service/index.ts";
 import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
@@ -55,10 +55,10 @@ function showRange(range: KeyRange): string {
   return `all keys from ${showKey(range.start)} to ${end}`;
 }
 
-/** null when `need` is granted, else what is missing. */
-function findMissing(identity: VerifiedIdentity, need: Need): string | null {
+/** null when `permission` is granted, else what is missing. */
+function findMissing(identity: VerifiedIdentity, permission: Permission): string | null {
   const { grants } = identity;
-  const { verb, ranges } = need;
+  const { verb, ranges } = permission;
   if (verb === "admin") {
     return allowsEverything(grants, verb) ? null : 'needs "admin" on the empty prefix';
   }
@@ -105,14 +105,14 @@ export function createTokenAuthorizer(options: {
         forbid(identity, verb, `needs "${verb}"`);
       }
     },
-    authorize(identity, needs) {
-      for (const need of needs) {
-        const missing = findMissing(identity, need);
-        if (missing !== null) forbid(identity, need.verb, missing);
+    authorize(identity, permissions) {
+      for (const permission of permissions) {
+        const missing = findMissing(identity, permission);
+        if (missing !== null) forbid(identity, permission.verb, missing);
       }
     },
-    allows: (identity, need) => findMissing(identity, need) === null,
-    rules: (question) => effectiveRules(verifier.rules, question),
+    allows: (identity, permission) => findMissing(identity, permission) === null,
+    rules: (filter) => effectiveRules(verifier.rules, filter),
     accessOf(identity) {
       const { notAfterMs, grants } = identity;
       if (grants.length === 0) forbid(identity, "read", "grants nothing");

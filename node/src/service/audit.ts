@@ -6,10 +6,9 @@ import { isUtf8 } from "node:buffer";
 import type { AuditInUse } from "@kvcluster/protocol";
 import { allOperations, type Command, type CommandResult, type Transaction } from "../kv/index.ts";
 import type { AdminPort, ReplicaAdmin } from "./admin/port.ts";
-import { ApiError } from "./api-error.ts";
-import type { Identity, KeyRange, Need } from "./authorization.ts";
+import { ApiError, codeOf } from "./api-error.ts";
+import type { Identity, KeyRange, Permission } from "./authorization.ts";
 import type { ReplicaPort } from "./replica/port.ts";
-import { codeOf } from "./to-api-error.ts";
 
 /** The connection that a request came from: a socket. */
 export interface Peer {
@@ -109,8 +108,8 @@ function rangeNames({ start, end }: KeyRange): object {
 }
 
 /** Describes the key ranges of a request for an audit entry. */
-export function describeNeeds(needs: readonly Need[]): object {
-  const ranges = needs.flatMap((need) => need.ranges);
+export function describePermissions(permissions: readonly Permission[]): object {
+  const ranges = permissions.flatMap((permission) => permission.ranges);
   const [first] = ranges;
   if (first === undefined) return {};
   if (ranges.length === 1) return rangeNames(first);
@@ -131,10 +130,12 @@ function touches(range: KeyRange, prefix: KeyRange): boolean {
 }
 
 /** Whether these reads are recorded. */
-export function readsRecorded({ readRanges }: Audit, needs: readonly Need[]): boolean {
+export function readsRecorded({ readRanges }: Audit, permissions: readonly Permission[]): boolean {
   return (
     readRanges.length > 0 &&
-    needs.some(({ ranges }) => ranges.some((one) => readRanges.some((two) => touches(one, two))))
+    permissions.some(({ ranges }) =>
+      ranges.some((one) => readRanges.some((two) => touches(one, two))),
+    )
   );
 }
 
@@ -200,7 +201,7 @@ function describeWrites({ success, failure }: Transaction, result: CommandResult
 function describeResult(result: CommandResult): { outcome: string; about: object } {
   const { type, revision } = result;
   if (type === "failed") return { outcome: result.code, about: {} };
-  // The same request was carried out before, and has its entry.
+  // The same request was executed before, and has its entry.
   if (type === "repeated") return { outcome: "REPEATED", about: {} };
   return {
     outcome: "OK",

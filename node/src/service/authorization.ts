@@ -13,7 +13,7 @@ import type { KeySpan } from "../kv/index.ts";
 export type KeyRange = KeySpan;
 
 /** A verb on every key of every range. `admin` applies to the cluster and has no ranges. */
-export interface Need {
+export interface Permission {
   readonly verb: Verb;
   readonly ranges: readonly KeyRange[];
 }
@@ -29,16 +29,16 @@ export interface Identity {
 }
 
 /** An action that a rule may allow. */
-export interface Deed {
+export interface Action {
   readonly verb: Verb;
   /** Ignored for `admin`. */
   readonly key: Uint8Array;
 }
 
 /** Filters the rules that an administrator lists. */
-export interface AccessQuestion {
+export interface RulesFilter {
   /** Only rules that allow this action; null: all. */
-  readonly deed: Deed | null;
+  readonly action: Action | null;
   /** Only rules that match a token with these claims; null: all. */
   readonly as: Claims | null;
 }
@@ -79,14 +79,14 @@ export interface Authorizer<I extends Identity = Identity> {
    * list is allowed to every authenticated caller.
    * @throws ApiError FORBIDDEN, which names the verb and the range, but no key that exists
    */
-  authorize(identity: I, needs: readonly Need[]): void;
+  authorize(identity: I, permissions: readonly Permission[]): void;
   /** The same check, without an error or a line in the log. */
-  allows(identity: I, need: Need): boolean;
+  allows(identity: I, permission: Permission): boolean;
   /**
    * Lists the effective rules. The gate shows them only to administrators.
    * @throws ApiError INVALID_PARAMETER for claims that could belong to several issuers
    */
-  rules(question: AccessQuestion): Omit<AccessRules, "quotas">;
+  rules(filter: RulesFilter): Omit<AccessRules, "quotas">;
   /** Returns a client's own grants. @throws ApiError FORBIDDEN if there are none */
   accessOf(identity: I): Access;
 }

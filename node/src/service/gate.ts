@@ -13,7 +13,7 @@ import {
   AuditedReplica,
   actorOf,
   auditedNode,
-  describeNeeds,
+  describePermissions,
   type Peer,
   type Recorded,
   readsRecorded,
@@ -21,11 +21,11 @@ import {
   reject,
 } from "./audit.ts";
 import type {
-  AccessQuestion,
   Authorizer,
   ClientCertificate,
   Identity,
-  Need,
+  Permission,
+  RulesFilter,
 } from "./authorization.ts";
 import { rejectionOf } from "./kv/writes.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
@@ -54,13 +54,13 @@ export interface Caller {
 }
 
 /** RFC 3339 has four-digit years, but a token may expire later. */
-const lastMomentMs = Date.UTC(9999, 11, 31);
+const LAST_DATE_MS = Date.UTC(9999, 11, 31);
 
 /** The issuer under which the audit log records what another member requests. */
 const MEMBER_ISSUER = "kvcluster members";
 
 /** The `admin` verb applies to the whole cluster, so it has no ranges. */
-export const adminNeeds: readonly Need[] = [{ verb: "admin", ranges: [] }];
+export const ADMIN_PERMISSIONS: readonly Permission[] = [{ verb: "admin", ranges: [] }];
 
 /**
  * This node's position in the cluster, which any authenticated client may see. It fills etcd's
@@ -86,7 +86,7 @@ export interface GatePorts {
   readonly authorizer: Authorizer;
   /** null: nothing is recorded. */
   readonly audit: Audit | null;
-  readonly turns: TaskQueue;
+  readonly tasks: TaskQueue;
 }
 
 /** Authenticates and authorizes requests. Rejections are recorded in the audit log. */
@@ -94,15 +94,15 @@ export class Gate {
   readonly #node: NodeService;
   readonly #authorizer: Authorizer;
   readonly #audit: Audit | null;
-  readonly #turns: TaskQueue;
+  readonly #tasks: TaskQueue;
   /**
    * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
    */
   #reading: LocalReplica | null = null;
   #writing: LocalReplica | null = null;
 
-  constructor(node: NodeService, { authorizer, audit, turns }: GatePorts) {
-    this.#turns = turns;
+  constructor(node: NodeService, { authorizer, audit, tasks }: GatePorts) {
+    this.#tasks = tasks;
     this.#node = node;
     this.#authorizer = authorizer;
     this.#audit = audit;
@@ -166,7 +166,7 @@ export class Gate {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     const { notAfterMs, grants } = this.#authorizer.accessOf(identity);
     const { subject, issuer, limits = {} } = identity;
-    const expiresAt = new Date(Math.min(notAfterMs, lastMomentMs)).toISOString();
+    const expiresAt = new Date(Math.min(notAfterMs, LAST_DATE_MS)).toISOString();
     return { subject, issuer, expiresAt, grants, limits };
   }
 
@@ -221,9 +221,9 @@ export class Gate {
    * Returns the effective policies and token keys, for an administrator.
    * @throws ApiError FORBIDDEN, INVALID_PARAMETER
    */
-  accessRules(caller: Caller, question: AccessQuestion): Omit<AccessRules, "quotas"> {
-    this.#check(caller, adminNeeds);
-    return this.#authorizer.rules(question);
+  accessRules(caller: Caller, filter: RulesFilter): Omit<AccessRules, "quotas"> {
+    this.#check(caller, ADMIN_PERMISSIONS);
+    return this.#authorizer.rules(filter);
   }
 
   /**
@@ -231,7 +231,7 @@ export class Gate {
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN
    */
   nodeForAdmin(caller: Caller): AdminPort {
-    this.#check(caller, adminNeeds);
+    this.#check(caller, ADMIN_PERMISSIONS);
     return this.#audited(caller);
   }
 
@@ -264,20 +264,20 @@ export class Gate {
    * port only for these ranges. The audit log records the reads of audited prefixes now, and each
    * write when it's proposed. If the request only reads, the port rejects proposals.
    *
-   * @param needs at least one
+   * @param permissions at least one
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN, OVERLOADED (the audit log is full), or as
    * `requireServing`
    */
-  authorize(caller: Caller, needs: readonly Need[]): ReplicaPort {
-    this.#check(caller, needs);
-    const replica = needs.every(isRead)
+  authorize(caller: Caller, permissions: readonly Permission[]): ReplicaPort {
+    this.#check(caller, permissions);
+    const replica = permissions.every(isRead)
       ? this.#readPort()
-      : this.#writePort(caller, needs.some(isWrite));
+      : this.#writePort(caller, permissions.some(isWrite));
     if (this.#audit === null) return replica;
-    const reads = needs.filter(isRead);
+    const reads = permissions.filter(isRead);
     if (readsRecorded(this.#audit, reads)) {
       this.#audit.admit();
-      const about = describeNeeds(reads);
+      const about = describePermissions(reads);
       this.#audit.record(actorOf(caller), { action: "read", about, outcome: "OK" });
     }
     return replica;
@@ -288,8 +288,8 @@ export class Gate {
    * recorded. The port is read-only.
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN, or as `requireServing`
    */
-  reauthorize(caller: Caller, needs: readonly Need[]): ReplicaPort {
-    this.#check(caller, needs);
+  reauthorize(caller: Caller, permissions: readonly Permission[]): ReplicaPort {
+    this.#check(caller, permissions);
     return this.#readPort();
   }
 
@@ -304,26 +304,27 @@ export class Gate {
   }
 
   /** Checks a permission in order to filter a response. A denial isn't audited. */
-  allows({ identity }: Caller, need: Need): boolean {
-    return identity !== null && this.#authorizer.allows(identity, need);
+  allows({ identity }: Caller, permission: Permission): boolean {
+    return identity !== null && this.#authorizer.allows(identity, permission);
   }
 
-  #check(caller: Caller, needs: readonly Need[]): void {
+  #check(caller: Caller, permissions: readonly Permission[]): void {
     const { identity } = caller;
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    if (needs.length === 0) throw new Error("a call without needs would run unauthorized");
+    if (permissions.length === 0)
+      throw new Error("a call without permissions would run unauthorized");
     try {
-      this.#authorizer.authorize(identity, needs);
+      this.#authorizer.authorize(identity, permissions);
     } catch (error) {
-      const action = [...new Set(needs.map(({ verb }) => verb))].join("+");
-      reject(this.#audit, caller, { action, about: describeNeeds(needs), error });
+      const action = [...new Set(permissions.map(({ verb }) => verb))].join("+");
+      reject(this.#audit, caller, { action, about: describePermissions(permissions), error });
     }
   }
 
   #readPort(): ReplicaPort {
     const driver = this.#driver(null);
     if (this.#reading?.driver !== driver) {
-      this.#reading = new LocalReplica(driver, this.#turns, "read");
+      this.#reading = new LocalReplica(driver, this.#tasks, "read");
     }
     return this.#reading;
   }
@@ -332,7 +333,7 @@ export class Gate {
   #writePort(caller: Caller, isCharged: boolean): ReplicaPort {
     const driver = this.#driver(isCharged ? caller.identity : null);
     if (this.#writing?.driver !== driver) {
-      this.#writing = new LocalReplica(driver, this.#turns, "write");
+      this.#writing = new LocalReplica(driver, this.#tasks, "write");
     }
     const audit = this.#audit;
     return audit === null
@@ -350,10 +351,10 @@ export class Gate {
   }
 }
 
-function isRead({ verb }: Need): boolean {
+function isRead({ verb }: Permission): boolean {
   return verb === "read";
 }
 
-function isWrite({ verb }: Need): boolean {
+function isWrite({ verb }: Permission): boolean {
   return verb === "write";
 }

@@ -1,28 +1,37 @@
-/** Exports of the service: typed calls for every API, and the ports that it needs. */
+/**
+ * The service layer: the typed calls behind every API, and the ports that they depend on. A request
+ * passes the gate (gate.ts), which authorizes it and returns a port: replica/port.ts for data,
+ * admin/port.ts for this node. kv/, lease/, watch/ and admin/ implement the calls.
+ */
 
 export { type Backup, encodeBackup } from "./admin/backup.ts";
 export type { OwnHistory } from "./admin/cluster.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
-export { ApiError } from "./api-error.ts";
+export { ApiError, codeOf, toApiError } from "./api-error.ts";
 export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
 export type {
-  AccessQuestion,
+  Action,
   Authorizer,
   ClientCertificate,
-  Deed,
   Identity,
   KeyRange,
-  Need,
+  Permission,
+  RulesFilter,
 } from "./authorization.ts";
 export type { Caller, Position } from "./gate.ts";
-export { keyToJson } from "./kv/json-key.ts";
-export type { GetResult, KeyOfRange, RangePage, StoredKey } from "./kv/keys.ts";
+export {
+  type GetResult,
+  type KeyOfRange,
+  keyToJson,
+  type RangePage,
+  type StoredKey,
+} from "./kv/keys.ts";
 export type {
   ClientComparison,
   ClientOperation,
   ClientTransaction,
-} from "./kv/transaction-shape.ts";
+} from "./kv/transaction-request.ts";
 export type { TransactionResult } from "./kv/transactions.ts";
 export { batchTooLarge } from "./kv/writes.ts";
 export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";
@@ -34,7 +43,6 @@ export { Semaphore } from "./limits/semaphore.ts";
 export type { Consistency, StaleLimit, StateAge } from "./replica/port.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
-export { codeOf, toApiError } from "./to-api-error.ts";
 export type { Change } from "./watch/changes.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export {

@@ -1,7 +1,7 @@
 /**
- * Everything that a node does for others, as typed calls. An API (http/) reads a request, makes one
- * of these calls and formats what comes back. It gets neither the node nor the encryption, so it
- * can't leave out a check or store a value in plain text.
+ * Everything that a node does for clients, as typed calls. An API (api/http, api/etcd) parses a
+ * request, makes one of these calls and formats the result. It has access to neither the replica
+ * nor the encryption keys, so it can't skip a check or store a value in plain text.
  */
 import type { SignInIssuer } from "@kvcluster/protocol";
 import type { Config } from "../config/index.ts";
@@ -14,7 +14,7 @@ import { type PortCertificates, Security } from "./admin/security.ts";
 import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
 import { Gate } from "./gate.ts";
-import { OnceWriter } from "./kv/idempotency.ts";
+import { IdempotentWriter } from "./kv/idempotency.ts";
 import { Keys } from "./kv/keys.ts";
 import { Transactions } from "./kv/transactions.ts";
 import { Leases } from "./lease/leases.ts";
@@ -28,13 +28,13 @@ import type { Sealer } from "./sealer.ts";
 import { Freshness } from "./watch/freshness.ts";
 import { Watches } from "./watch/hub.ts";
 
-/** What a service is made of. */
+/** The dependencies of the service. */
 export interface ServicePorts {
   readonly node: NodeService;
   readonly authorizer: Authorizer;
   readonly sealer: Sealer;
   readonly config: Config;
-  /** Of KVCluster. */
+  /** The version of KVCluster. */
   readonly version: string;
   readonly history: OwnHistory;
   readonly log: ClientsPorts["log"];
@@ -47,13 +47,13 @@ export interface ServicePorts {
   readonly certificates?: PortCertificates;
 }
 
-/** What anybody may know who can connect. */
+/** What the node reveals without authentication. */
 export interface PublicFacts {
   readonly nodeName: string;
   /** null while the node has none. */
   readonly clusterId: () => string | null;
   readonly phase: () => NodePhase;
-  /** Where people can get a token. */
+  /** The identity providers at which users can sign in. */
   readonly issuers: readonly SignInIssuer[];
 }
 
@@ -65,7 +65,12 @@ function issuersOf({ auth }: Config): readonly SignInIssuer[] {
 
 const noUsage: UsageMeter = { countUsage: () => undefined, usage: [] };
 
+/**
+ * The service of one node. Its calls take a `Caller`, and fail with an `ApiError` or a
+ * `ReplicaError`. An API converts both with `toApiError`.
+ */
 export class Service {
+  /** Authentication, and the calls that need only a valid token. It exposes no port. */
   readonly gate: Pick<
     Gate,
     | "authenticate"
@@ -77,7 +82,7 @@ export class Service {
     | "newestPositionFor"
     | "positionAt"
   >;
-  /** Each request of an API has to enter here, once its token is verified. */
+  /** Admission and per-client limits. An API admits each request here after authenticating it. */
   readonly clients: Clients;
   readonly quotas: Quotas;
   readonly keys: Keys;
@@ -90,6 +95,7 @@ export class Service {
   readonly maintenance: Maintenance;
   readonly security: Security;
   readonly health: Health;
+  /** Unauthenticated. Exposes no secrets. */
   readonly facts: PublicFacts;
   /** Every API runs its long synchronous work here, so that Raft's heartbeats aren't delayed. */
   readonly scheduler: Scheduler = new Scheduler();
@@ -102,18 +108,18 @@ export class Service {
     const { limits } = config;
     this.memory = new MemoryBudget(limits);
     this.watchBuffers = new WatchBuffers(this.memory);
-    const turns = this.scheduler.reads;
-    const gate = new Gate(node, { authorizer, audit: ports.audit ?? null, turns });
+    const tasks = this.scheduler.reads;
+    const gate = new Gate(node, { authorizer, audit: ports.audit ?? null, tasks });
     this.gate = gate;
     const { requestsInFlightMax } = limits;
     const nowMs = (): number => performance.now();
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
     this.quotas = new Quotas(ports.usage ?? noUsage);
-    const writer = new OnceWriter(sealer, turns, this.quotas);
+    const writer = new IdempotentWriter(sealer, tasks, this.quotas);
     this.leases = new Leases(gate, { writer, limits, clients: this.clients });
     const { memory, quotas } = this;
     const { pages } = memory;
-    const shared = { sealer, writer, turns, limits, pages, leases: this.leases };
+    const shared = { sealer, writer, tasks, limits, pages, leases: this.leases };
     this.keys = new Keys(gate, shared);
     this.transactions = new Transactions(gate, { ...shared, quotas, memory });
     this.freshness = new Freshness(node, config);

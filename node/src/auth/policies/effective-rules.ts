@@ -3,7 +3,7 @@
  * action. It uses the same functions as request authorization. Pure.
  */
 import type { AccessRules, Claims, KeyInForce, PolicyInForce } from "@kvcluster/protocol";
-import { type AccessQuestion, ApiError, type Deed } from "../../service/index.ts";
+import { type Action, ApiError, type RulesFilter } from "../../service/index.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
 import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
 import { allowsEverything, allowsKey, type KeyGrant, toGrant } from "./grants.ts";
@@ -64,7 +64,7 @@ function findMissingKey(
 }
 
 /** `admin` isn't bound to keys. */
-function allows(grant: KeyGrant, { verb, key }: Deed): boolean {
+function allows(grant: KeyGrant, { verb, key }: Action): boolean {
   return verb === "admin" ? allowsEverything([grant], verb) : allowsKey([grant], verb, key);
 }
 
@@ -89,22 +89,23 @@ function withIssuer(claims: Claims, rules: AuthRules): Claims {
 /** @throws ApiError INVALID_PARAMETER for claims that could be of several issuers */
 export function effectiveRules(
   rules: AuthRules,
-  { deed, as }: AccessQuestion,
+  { action, as }: RulesFilter,
 ): Omit<AccessRules, "quotas"> {
   const claims = as === null ? null : withIssuer(as, rules);
   const issuer = claims?.["iss"];
   const issuers = issuer === undefined ? undefined : [issuer].flat();
   const policies = rules.policies.policies.flatMap((policy): PolicyInForce[] => {
     if (claims !== null && !matchesPolicy(policy, claims)) return [];
-    const grants = policy.grants.filter((grant) => deed === null || allows(grant, deed));
-    if (deed !== null && grants.length === 0) return [];
+    const grants = policy.grants.filter((grant) => action === null || allows(grant, action));
+    if (action !== null && grants.length === 0) return [];
     const warning = findUnmatchableReason(policy, rules, issuers);
     const { name, match, limits } = policy;
     const shown = { name, match, grants: grants.map(toGrant), limits };
     return [warning === null ? shown : { ...shown, warning }];
   });
   const keys = rules.keys.filter(
-    (key) => (deed === null || key.grants === "trusted") && issuers?.includes(key.issuer) !== false,
+    (key) =>
+      (action === null || key.grants === "trusted") && issuers?.includes(key.issuer) !== false,
   );
   return { policies, keys: keys.map(describeKey) };
 }

@@ -3,7 +3,7 @@
  * Liveness must never depend on a quorum, or one partition would restart the whole cluster.
  */
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
-import type { NodeService } from "../../replica/index.ts";
+import type { AdminPort } from "./port.ts";
 
 const healthPaths = ["/livez", "/readyz", "/startupz"] as const;
 /** The path of a probe, named as in the Kubernetes API server. */
@@ -25,13 +25,13 @@ function check(name: string, ok: boolean, detail: string): HealthCheck {
   return { name, ok, detail };
 }
 
-function findLiveness(node: NodeService): Finding {
+function findLiveness(node: AdminPort): Finding {
   // If this code runs, the event loop is alive. A restart would fix nothing else.
   const checks = [check("eventLoop", true, `up ${Math.round(process.uptime())} s`)];
   return { ok: true, body: { ok: true, node: node.name }, checks };
 }
 
-function findStartup(node: NodeService): Finding {
+function findStartup(node: AdminPort): Finding {
   const phase = node.phase();
   // A node that waits for its keys has nothing to recover, and a restart wouldn't help.
   const ok = phase !== "starting" || node.dataError() !== null;
@@ -39,7 +39,7 @@ function findStartup(node: NodeService): Finding {
   return { ok, body: { ok, node: node.name }, checks };
 }
 
-function findReadiness(node: NodeService): Finding {
+function findReadiness(node: AdminPort): Finding {
   const phase = node.phase();
   const status = node.replica()?.status() ?? null;
   const leader =
@@ -68,7 +68,7 @@ function findReadiness(node: NodeService): Finding {
   return { ok: ready, body, checks };
 }
 
-const finders: Readonly<Record<HealthPath, (node: NodeService) => Finding>> = {
+const finders: Readonly<Record<HealthPath, (node: AdminPort) => Finding>> = {
   "/livez": findLiveness,
   "/readyz": findReadiness,
   "/startupz": findStartup,
@@ -83,9 +83,9 @@ export interface HealthResponse {
 
 /** Runs the probes. They need no token and don't contact other members. */
 export class Health {
-  readonly #node: NodeService;
+  readonly #node: AdminPort;
 
-  constructor(node: NodeService) {
+  constructor(node: AdminPort) {
     this.#node = node;
   }
 

@@ -9,7 +9,7 @@ import {
 import type { ReplicaStatus } from "../../replica/index.ts";
 import type { Audit } from "../audit.ts";
 import type { Caller } from "../gate.ts";
-import { keyToJson } from "../kv/json-key.ts";
+import { keyToJson } from "../kv/keys.ts";
 import type { Clients } from "../limits/clients.ts";
 import {
   type MemberQueries,

@@ -34,14 +34,14 @@ function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
 }
 
 /** Proposes clients' commands, with quotas and idempotency keys. */
-export class OnceWriter {
+export class IdempotentWriter {
   readonly #sealer: Sealer;
-  readonly #turns: TaskQueue;
+  readonly #tasks: TaskQueue;
   readonly #quotas: Quotas;
 
-  constructor(sealer: Sealer, turns: TaskQueue, quotas: Quotas) {
+  constructor(sealer: Sealer, tasks: TaskQueue, quotas: Quotas) {
     this.#sealer = sealer;
-    this.#turns = turns;
+    this.#tasks = tasks;
     this.#quotas = quotas;
   }
 
@@ -83,10 +83,9 @@ export class OnceWriter {
     if (result.type !== "repeated") return { result, isRepeated: false };
     const record = await replica.idempotencyRecord(result.record);
     // After an election, thousands of retries may be settled at once, and each hashes its body.
-    const first = record && (await this.#turns.run(() => this.#resultOf(record, idempotency)));
+    const first = record && (await this.#tasks.run(() => this.#resultOf(record, idempotency)));
     if (first) return { result: first, isRepeated: true };
-    const why =
-      "an earlier request with this idempotency key was executed, but its result has just expired";
+    const why = "a request with this idempotency key was executed, but its result has expired";
     throw new ApiError("OUTCOME_UNKNOWN", why, { outcome: "unknown" });
   }
 

@@ -2,6 +2,9 @@
  * Reads and writes of keys, for every API. Each call is checked against the size limits and
  * authorized, and its values are encrypted or decrypted here.
  */
+
+import { isUtf8 } from "node:buffer";
+import type { JsonKey } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
 import {
   type KvRecord,
@@ -18,19 +21,25 @@ import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Semaphore } from "../limits/semaphore.ts";
 import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
-import type { OnceWriter, Proposed } from "./idempotency.ts";
+import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import { checkKey, checkKeyLength } from "./sizes.ts";
 import {
   checkSizes,
   isResultOf,
   leasesOf,
-  needsOf,
+  permissionsFor,
   type ResultOf,
   rejectionOf,
   seal,
   sealBatch,
   type Write,
 } from "./writes.ts";
+
+/** Formats a key for a JSON response: as text if it's valid UTF-8, otherwise in base64. */
+export function keyToJson(key: Uint8Array): JsonKey {
+  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
+  return isUtf8(bytes) ? { key: bytes.toString("utf8") } : { keyBase64: bytes.toString("base64") };
+}
 
 export interface GetRequest extends Consistency {
   readonly key: Uint8Array;
@@ -97,8 +106,8 @@ export interface RangePage {
 
 export interface KeysPorts {
   readonly sealer: Sealer;
-  readonly writer: OnceWriter;
-  readonly turns: TaskQueue;
+  readonly writer: IdempotentWriter;
+  readonly tasks: TaskQueue;
   readonly limits: LimitsConfig;
   readonly leases: Leases;
   readonly pages: Semaphore;
@@ -112,17 +121,17 @@ export class Keys {
   readonly #gate: Gate;
   readonly #leases: Leases;
   readonly #sealer: Sealer;
-  readonly #writer: OnceWriter;
+  readonly #writer: IdempotentWriter;
   readonly #limits: LimitsConfig;
-  readonly #turns: TaskQueue;
+  readonly #tasks: TaskQueue;
   readonly #pages: Semaphore;
 
-  constructor(gate: Gate, { sealer, writer, turns, limits, leases, pages }: KeysPorts) {
+  constructor(gate: Gate, { sealer, writer, tasks, limits, leases, pages }: KeysPorts) {
     this.#gate = gate;
     this.#leases = leases;
     this.#sealer = sealer;
     this.#writer = writer;
-    this.#turns = turns;
+    this.#tasks = tasks;
     this.#limits = limits;
     this.#pages = pages;
   }
@@ -137,7 +146,7 @@ export class Keys {
    */
   async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
     checkSizes(write, this.#limits);
-    const replica = this.#gate.authorize(caller, needsOf(write));
+    const replica = this.#gate.authorize(caller, permissionsFor(write));
     const leases = leasesOf(write);
     const repeated = leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
     return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));
@@ -155,13 +164,13 @@ export class Keys {
     ttlMs: number,
   ): Promise<ResultOf<"put"> & { readonly lease: bigint }> {
     checkSizes(put, this.#limits);
-    const replica = this.#gate.authorize(caller, needsOf(put));
+    const replica = this.#gate.authorize(caller, permissionsFor(put));
     const { identity, peer, deadlineMs } = caller;
     let lease: bigint;
     try {
       lease = await this.#leases.grant({ identity, peer, deadlineMs }, null, ttlMs);
     } catch (error) {
-      const result = await this.#leases.findEarlierCopy(replica, caller, error);
+      const result = await this.#leases.findEarlierAttempt(replica, caller, error);
       const earlier = this.#toResult(put, { result, isRepeated: true });
       return { ...earlier, lease: earlier.lease ?? NO_LEASE };
     }
@@ -250,7 +259,7 @@ export class Keys {
     const endsAt = performance.now() + caller.deadlineMs;
     const command =
       write.type === "batch"
-        ? await sealBatch(write, this.#sealer, this.#turns)
+        ? await sealBatch(write, this.#sealer, this.#tasks)
         : seal(write, this.#sealer);
     const timed = { ...caller, deadlineMs: Math.max(1, endsAt - performance.now()) };
     return await this.#writer.propose(replica, timed, command);

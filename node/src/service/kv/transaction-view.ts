@@ -20,12 +20,12 @@ import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
-import type { ClientTransaction, ValueComparison } from "./transaction-shape.ts";
+import type { ClientTransaction, ValueComparison } from "./transaction-request.ts";
 
 export interface ViewPorts {
   readonly replica: ReplicaPort;
   readonly sealer: Sealer;
-  readonly turns: TaskQueue;
+  readonly tasks: TaskQueue;
   readonly limits: TransactionLimits;
   /** Counts what the view has read until it's disposed. */
   readonly memory: MemoryBudget;
@@ -102,13 +102,13 @@ export class TransactionView implements Disposable {
     { range, operator, operand }: ValueComparison,
     left: { keysMax: number; bytesMax: number },
   ): Promise<Comparison> {
-    const { turns, sealer, limits } = this.#ports;
+    const { tasks, sealer, limits } = this.#ports;
     const bounds = { limit: left.keysMax + 1, bytesMax: left.bytesMax + 1 };
     const { rows, more } = await this.#read({ range, keysOnly: false, ...bounds });
     left.keysMax -= rows.length;
     left.bytesMax -= bytesOf(rows);
     if (more || left.keysMax < 0 || left.bytesMax < 0) throw tooLarge(limits);
-    const results = await turns.map(rows, ({ key, record }) =>
+    const results = await tasks.map(rows, ({ key, record }) =>
       satisfies(operator, Buffer.compare(openValue(sealer, key, record.value), operand)),
     );
     // As in etcd, no comparison holds for a value that doesn't exist.
@@ -135,9 +135,9 @@ export class TransactionView implements Disposable {
     // Hundreds of short ranges must not block the event loop.
     await nextTurn();
     return await memory.pages.run(client, endsAtMs - performance.now(), async () => {
-      const place = { start: range.start, end, revision: this.#revision };
+      const span = { start: range.start, end, revision: this.#revision };
       const result = await replica.scan({
-        ...place,
+        ...span,
         ...bounds,
         countMax: 0,
         window: "retained",

@@ -10,7 +10,7 @@ import type {
   ClientComparison as Comparison,
   ClientTransaction as Transaction,
   ClientOperation as TransactionOperation,
-} from "./transaction-shape.ts";
+} from "./transaction-request.ts";
 import type { TransactionResult } from "./transactions.ts";
 
 function bytes(text: string): Uint8Array {

@@ -41,16 +41,54 @@ import { Semaphore } from "../limits/semaphore.ts";
 import type { ReplicaPort, StaleLimit } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import { toOrder } from "../watch/changes.ts";
-import type { OnceWriter, Proposed } from "./idempotency.ts";
-import { KeyQueues } from "./key-queues.ts";
+import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import type { KeyOfRange } from "./keys.ts";
 import {
   type ClientTransaction,
   checkTransaction,
-  needsOfTransaction,
-} from "./transaction-shape.ts";
+  permissionsForTransaction,
+} from "./transaction-request.ts";
 import { TransactionView, tooLarge } from "./transaction-view.ts";
 import { leasesOfOne, rejectionOf } from "./writes.ts";
+
+/**
+ * Runs tasks one at a time per key, in the order of their arrival. Transactions that compare the
+ * same value would otherwise all read it together, and all but one would conflict.
+ */
+export class KeyQueues {
+  /** For each key, when its last task and all before it will have ended. */
+  readonly #tails = new Map<string, Promise<unknown>>();
+
+  /**
+   * A task joins the queues of all its keys at once, so no two tasks can wait for each other.
+   * @throws ApiError DEADLINE_EXCEEDED if the task can't start within `waitMs`
+   */
+  async run<T>(keys: readonly string[], waitMs: number, task: () => Promise<T>): Promise<T> {
+    const earlier = keys.flatMap((key) => this.#tails.get(key) ?? []);
+    const ended = Promise.withResolvers<void>();
+    const tail: Promise<unknown> = Promise.all([...earlier, ended.promise]).then(() => {
+      for (const key of keys) if (this.#tails.get(key) === tail) this.#tails.delete(key);
+    });
+    for (const key of keys) this.#tails.set(key, tail);
+    try {
+      if (earlier.length > 0) await within(waitMs, Promise.all(earlier));
+      return await task();
+    } finally {
+      ended.resolve();
+    }
+  }
+}
+
+async function within(waitMs: number, ready: Promise<unknown>): Promise<void> {
+  const late = Promise.withResolvers<never>();
+  const why = "too many transactions compare the same value; nothing was changed";
+  const timer = setTimeout(() => late.reject(new ApiError("DEADLINE_EXCEEDED", why)), waitMs);
+  try {
+    await Promise.race([ready, late.promise]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
 
 export interface TransactionRequest extends ClientTransaction {
   /** Only for a transaction without writes: reads this node's state as it is. */
@@ -65,10 +103,10 @@ export interface TransactionResult extends Outcome<KeyOfRange> {
 
 export interface TransactionsPorts {
   readonly sealer: Sealer;
-  readonly writer: OnceWriter;
+  readonly writer: IdempotentWriter;
   readonly quotas: Quotas;
   readonly leases: Leases;
-  readonly turns: TaskQueue;
+  readonly tasks: TaskQueue;
   readonly memory: MemoryBudget;
   readonly limits: LimitsConfig;
 }
@@ -130,11 +168,13 @@ export class Transactions {
    */
   async run<T>(caller: Caller, request: TransactionRequest, format: Format<T>): Promise<T> {
     checkTransaction(request, this.#ports.limits);
-    const needs = needsOfTransaction(request);
-    if (needs.length === 0) throw new ApiError("INVALID_BODY", "the transaction names no key");
-    const replica = this.#gate.authorize(caller, needs);
+    const permissions = permissionsForTransaction(request);
+    if (permissions.length === 0)
+      throw new ApiError("INVALID_BODY", "the transaction names no key");
+    const replica = this.#gate.authorize(caller, permissions);
     const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
-    if (needs.some(({ verb }) => verb === "write")) return await this.#write(call, request, format);
+    if (permissions.some(({ verb }) => verb === "write"))
+      return await this.#write(call, request, format);
     await replica.catchUp({ revision: null, stale: request.stale ?? null }, caller.deadlineMs);
     return await this.#withView(call, null, async (view) => {
       const outcome = await this.#outcomeIn(view, request);
@@ -175,9 +215,10 @@ export class Transactions {
         : this.#queues.run(compared, deadlineMs, attempt));
       // The rest doesn't hold up the queue: nothing can conflict with it.
       if ("result" in outcome) return outcome;
-      if (isCurrent && outcome.type === "readOnly") return await this.#noteReadOnly(call, outcome);
+      if (isCurrent && outcome.type === "readOnly")
+        return await this.#recordReadOnly(call, outcome);
       if (isCurrent && outcome.type === "failed")
-        return await this.#noteFailure(call, outcome.code);
+        return await this.#recordFailure(call, outcome.code);
       await call.replica.readBarrier(timed(call).deadlineMs);
     }
   }
@@ -240,7 +281,7 @@ export class Transactions {
 
   /** Encrypts the values of all branches. @throws ApiError RANGE_TOO_LARGE */
   async #seal(view: TransactionView, transaction: Transaction): Promise<Transaction> {
-    const { sealer, turns, limits } = this.#ports;
+    const { sealer, tasks, limits } = this.#ports;
     const puts = allPuts(transaction);
     let bytes = transactionBytes(transaction);
     const kept = new Map<TransactionPut, KvRecord>();
@@ -255,7 +296,7 @@ export class Transactions {
       throw new ApiError("RANGE_TOO_LARGE", why);
     }
     const sealed = new Map<TransactionPut, TransactionPut>();
-    await turns.map(puts, (put) => {
+    await tasks.map(puts, (put) => {
       const record = kept.get(put);
       const value = sealer.seal(
         put.key,
@@ -267,7 +308,7 @@ export class Transactions {
   }
 
   /** With an idempotency key, no later attempt of the request may write where this one didn't. */
-  async #noteReadOnly(
+  async #recordReadOnly(
     call: Call,
     { revision, succeeded }: Pick<Decision, "revision" | "succeeded">,
   ): Promise<Proposed> {
@@ -282,7 +323,7 @@ export class Transactions {
   }
 
   /** An earlier attempt of the request may have caused the failure: then its result counts. */
-  async #noteFailure(call: Call, code: CommandFailure): Promise<Proposed> {
+  async #recordFailure(call: Call, code: CommandFailure): Promise<Proposed> {
     const earlier = await this.#ports.writer.reject(call.replica, timed(call), code);
     const none = toRevision(0);
     const result = earlier ?? { type: "failed", code, revision: none, current: none };
@@ -322,9 +363,9 @@ export class Transactions {
     revision: Revision | null,
     use: (view: TransactionView) => Promise<T>,
   ): Promise<T> {
-    const { sealer, turns, memory } = this.#ports;
+    const { sealer, tasks, memory } = this.#ports;
     const client = caller.identity;
-    const ports = { replica, sealer, turns, memory, client, limits: this.#limits, endsAtMs };
+    const ports = { replica, sealer, tasks, memory, client, limits: this.#limits, endsAtMs };
     const run = async (mayOverdraw: boolean): Promise<T> => {
       using view = new TransactionView({ ...ports, mayOverdraw }, revision);
       return await use(view);

@@ -12,7 +12,7 @@ import type {
 } from "../../kv/index.ts";
 import type { ReadFailure } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { KeyRange, Need } from "../authorization.ts";
+import type { KeyRange, Permission } from "../authorization.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
@@ -56,7 +56,7 @@ function one(key: Uint8Array): KeyRange {
 }
 
 /** The permissions that a write requires. */
-export function needsOf(write: Write): readonly Need[] {
+export function permissionsFor(write: Write): readonly Permission[] {
   switch (write.type) {
     case "put":
     case "delete":
@@ -92,8 +92,8 @@ export function seal(write: Exclude<Write, Batch>, sealer: Sealer): Command {
 }
 
 /** Encrypts a batch in time slices: a large one would block the event loop. */
-export async function sealBatch(batch: Batch, sealer: Sealer, turns: TaskQueue): Promise<Command> {
-  const operations = await turns.map(batch.operations, (operation) =>
+export async function sealBatch(batch: Batch, sealer: Sealer, tasks: TaskQueue): Promise<Command> {
+  const operations = await tasks.map(batch.operations, (operation) =>
     operation.type === "put"
       ? { ...operation, value: sealer.seal(operation.key, operation.value) }
       : operation,
@@ -164,10 +164,7 @@ export function rejectionOf(
     case "LEASE_EXISTS":
       return new ApiError(code, "a lease with this ID already exists");
     case "LEASE_NOT_FOUND":
-      return new ApiError(
-        code,
-        "the lease doesn't exist: it has expired, was revoked or was never granted",
-      );
+      return new ApiError(code, "the lease doesn't exist, has expired or was revoked");
     case "LEASE_FULL":
       return new ApiError(code, "the lease already has the maximum number of keys");
     case "TOO_MANY_LEASES":

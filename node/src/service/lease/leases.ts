@@ -8,8 +8,8 @@ import type { LimitsConfig } from "../../config/index.ts";
 import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
 import type { LeaseQuery, LeaseRow } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import { adminNeeds, type Caller, type Gate } from "../gate.ts";
-import type { OnceWriter } from "../kv/idempotency.ts";
+import { ADMIN_PERMISSIONS, type Caller, type Gate } from "../gate.ts";
+import type { IdempotentWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
 import type { ReplicaPort } from "../replica/port.ts";
@@ -43,7 +43,7 @@ async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<
 const DENIALS: readonly string[] = ["LEASE_NOT_FOUND", "FORBIDDEN"];
 
 export interface LeasesPorts {
-  readonly writer: OnceWriter;
+  readonly writer: IdempotentWriter;
   readonly limits: LimitsConfig;
   readonly clients: Clients;
 }
@@ -51,7 +51,7 @@ export interface LeasesPorts {
 /** Besides the errors that a method lists, it can throw those of `Gate.authorizeLeases`. */
 export class Leases {
   readonly #gate: Gate;
-  readonly #writer: OnceWriter;
+  readonly #writer: IdempotentWriter;
   readonly #limits: LimitsConfig;
   readonly #clients: Clients;
 
@@ -78,7 +78,7 @@ export class Leases {
       return await this.#clients.grantLease(identity, grant, (ids) => findEnded(replica, ids));
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "LIMIT_REACHED")) throw error;
-      const earlier = await this.findEarlierCopy(replica, caller, error);
+      const earlier = await this.findEarlierAttempt(replica, caller, error);
       if (earlier.type === "granted") return earlier.lease;
       throw earlier.type === "failed" ? rejectionOf(earlier.code, earlier.revision) : error;
     }
@@ -91,7 +91,7 @@ export class Leases {
    * @returns the result of that attempt
    * @throws `error` if there was none, or if it isn't about a limit on leases
    */
-  async findEarlierCopy(
+  async findEarlierAttempt(
     replica: ReplicaPort,
     caller: Caller,
     error: unknown,
@@ -208,7 +208,7 @@ export class Leases {
    * @throws ApiError FORBIDDEN, or ReplicaError
    */
   async list(caller: Caller, from: bigint, max: number): Promise<readonly LeaseRow[]> {
-    const replica = this.#gate.authorize(caller, adminNeeds);
+    const replica = this.#gate.authorize(caller, ADMIN_PERMISSIONS);
     await replica.readBarrier(caller.deadlineMs);
     return await replica.listLeases(from, max);
   }
@@ -252,7 +252,7 @@ export class Leases {
   /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
   #owned(caller: Caller, lease: LeaseRow | undefined): LeaseRow {
     if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
-    if (lease.owner !== ownerOf(caller)) this.#gate.authorize(caller, adminNeeds);
+    if (lease.owner !== ownerOf(caller)) this.#gate.authorize(caller, ADMIN_PERMISSIONS);
     return lease;
   }
 

@@ -13,15 +13,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { lockKeySuffix } from "@kvcluster/protocol";
 import { prefixEnd } from "../../kv/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
-import { ApiError } from "../api-error.ts";
+import { ApiError, toApiError } from "../api-error.ts";
 import type { KeyRange } from "../authorization.ts";
 import type { Caller, Gate, IdempotentRequest } from "../gate.ts";
-import type { OnceWriter } from "../kv/idempotency.ts";
+import type { IdempotentWriter } from "../kv/idempotency.ts";
 import type { KeyOfRange, Keys, RangePage } from "../kv/keys.ts";
-import type { ClientTransaction } from "../kv/transaction-shape.ts";
+import type { ClientTransaction } from "../kv/transaction-request.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
 import type { ReplicaPort } from "../replica/port.ts";
-import { toApiError } from "../to-api-error.ts";
 import type { Change } from "../watch/changes.ts";
 import type { Watches } from "../watch/hub.ts";
 import type { WatchRequest } from "../watch/watch.ts";
@@ -30,7 +29,7 @@ export interface LocksPorts {
   readonly keys: Keys;
   readonly transactions: Transactions;
   readonly watches: Watches;
-  readonly writer: OnceWriter;
+  readonly writer: IdempotentWriter;
 }
 
 /** A call that may wait for a long time. */
@@ -156,7 +155,7 @@ export class Locks {
       const caller = waiter.caller();
       const joined = await this.#join(caller, contender);
       try {
-        const revision = await this.#awaitTurn(waiter, joined);
+        const revision = await this.#awaitHead(waiter, joined);
         waiter.signal.throwIfAborted();
         const holds =
           revision !== null && (!joined.isRepeated || (await this.#claim(caller, joined)));
@@ -185,13 +184,15 @@ export class Locks {
     } as const;
     const read = { type: "range", range: own, limit: null, keysOnly: value === null } as const;
     const join = { ...ifCreatedAt({ key, createRevision: 0 }), success: [put], failure: [read] };
-    const once = { ...caller, idempotency: idempotent(randomUUID()) };
-    const { succeeded, revision, results } = await this.#run(once, join).catch(async (error) => {
-      if (toApiError(error, true).extras.outcome === "unknown") {
-        await this.#persist(() => this.#undoJoin(once, { name, key }));
-      }
-      throw error;
-    });
+    const idempotentCaller = { ...caller, idempotency: idempotent(randomUUID()) };
+    const { succeeded, revision, results } = await this.#run(idempotentCaller, join).catch(
+      async (error) => {
+        if (toApiError(error, true).extras.outcome === "unknown") {
+          await this.#persist(() => this.#undoJoin(idempotentCaller, { name, key }));
+        }
+        throw error;
+      },
+    );
     if (succeeded) return { name, key, createRevision: revision, isRepeated: false };
     const found = results[0]?.type === "range" ? results[0].keys[0] : undefined;
     if (found === undefined) throw new Error("a key with a createRevision wasn't found");
@@ -203,7 +204,7 @@ export class Locks {
   }
 
   /** Returns the revision at which no earlier key was left, or null if the entry's key is gone. */
-  async #awaitTurn(waiter: Waiter, { name, createRevision, key }: Joined): Promise<number | null> {
+  async #awaitHead(waiter: Waiter, { name, createRevision, key }: Joined): Promise<number | null> {
     for (;;) {
       waiter.signal.throwIfAborted();
       const seen: { exists: boolean; before: KeyOfRange | null } = { exists: false, before: null };
@@ -229,9 +230,9 @@ export class Locks {
 
   /** Keeps the call that created the key from removing it. Returns false if that came first. */
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
-    const once = { ...caller, idempotency: removalOf(entry) };
+    const idempotentCaller = { ...caller, idempotency: removalOf(entry) };
     const replica = this.#ownerOf(caller, entry.key);
-    const earlier = await this.#ports.writer.reject(replica, once, "CONDITION_FAILED");
+    const earlier = await this.#ports.writer.reject(replica, idempotentCaller, "CONDITION_FAILED");
     return earlier === null || earlier.type === "failed";
   }
 
@@ -256,11 +257,15 @@ export class Locks {
   }
 
   /** Finds out whether a join of unknown outcome created its key, and makes that final. */
-  async #undoJoin(once: Caller, place: Pick<Joined, "name" | "key">): Promise<void> {
-    const replica = this.#ownerOf(once, place.key);
-    const join = await this.#ports.writer.reject(replica, once, "CONDITION_FAILED");
+  async #undoJoin(idempotentCaller: Caller, entry: Pick<Joined, "name" | "key">): Promise<void> {
+    const replica = this.#ownerOf(idempotentCaller, entry.key);
+    const join = await this.#ports.writer.reject(replica, idempotentCaller, "CONDITION_FAILED");
     if (join?.type !== "transaction" || !join.succeeded) return;
-    await this.#remove(once, { ...place, createRevision: join.revision, isRepeated: false });
+    await this.#remove(idempotentCaller, {
+      ...entry,
+      createRevision: join.revision,
+      isRepeated: false,
+    });
   }
 
   /** Repeats a removal in the background while the cluster is unavailable. */

@@ -16,7 +16,7 @@ export async function catchUp(
   deadlineMs: number,
 ): Promise<StateAge | null> {
   const age = stale === null ? null : await boundAge(replica, stale, deadlineMs);
-  // What is applied here at a revision is the same on every node and stays so: nobody is asked. A
+  // The state at an applied revision is the same on every node, so it needs no barrier. A
   // revision that isn't applied was seen at another node, so even a stale read has to catch up.
   const isCurrent =
     revision === null ? stale !== null : revision <= replica.status().state.revision;

@@ -33,14 +33,14 @@ const BATCH_KEYS_MAX = 512;
 /** Methods that return a promise of the driver or the scheduler aren't `async`: that adds a hop. */
 export class LocalReplica implements ReplicaPort {
   readonly driver: ReplicaService;
-  readonly #turns: TaskQueue;
+  readonly #tasks: TaskQueue;
   readonly #batcher: ReadBatcher;
   readonly #isReadOnly: boolean;
 
-  constructor(driver: ReplicaService, turns: TaskQueue, access: "read" | "write") {
+  constructor(driver: ReplicaService, tasks: TaskQueue, access: "read" | "write") {
     this.driver = driver;
-    this.#turns = turns;
-    this.#batcher = new ReadBatcher(driver, turns, BATCH_KEYS_MAX);
+    this.#tasks = tasks;
+    this.#batcher = new ReadBatcher(driver, tasks, BATCH_KEYS_MAX);
     this.#isReadOnly = access === "read";
   }
 
@@ -63,11 +63,11 @@ export class LocalReplica implements ReplicaPort {
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords> {
-    return this.#turns.run(() => readCurrent(this.driver, keys));
+    return this.#tasks.run(() => readCurrent(this.driver, keys));
   }
 
   getAt(key: Uint8Array, revision: Revision | null, window: HistoryWindow): Promise<GetResult> {
-    return this.#turns.run(() => this.driver.reader.getAt(key, revision, window));
+    return this.#tasks.run(() => this.driver.reader.getAt(key, revision, window));
   }
 
   scan(request: ScanRequest): Promise<ScanResult> {
@@ -75,7 +75,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   events(from: Revision, bytesMax: number): Promise<EventsResult> {
-    return this.#turns.run(() => this.driver.reader.events(from, bytesMax, "retained"));
+    return this.#tasks.run(() => this.driver.reader.events(from, bytesMax, "retained"));
   }
 
   async summary(): Promise<ReplicaSummary> {
@@ -101,6 +101,6 @@ export class LocalReplica implements ReplicaPort {
 
   idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined> {
     // After an election, thousands of retries may be settled at once.
-    return this.#turns.run(() => this.driver.reader.idempotencyRecord(number));
+    return this.#tasks.run(() => this.driver.reader.idempotencyRecord(number));
   }
 }

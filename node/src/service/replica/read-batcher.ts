@@ -40,14 +40,14 @@ export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]
 
 export class ReadBatcher {
   readonly #replica: ReplicaService;
-  readonly #turns: TaskQueue;
+  readonly #tasks: TaskQueue;
   readonly #keysMax: number;
-  #joining: Batch[] = [];
+  #pending: Batch[] = [];
 
   /** @param keysMax maximum keys per engine call, so that a long batch doesn't block the loop */
-  constructor(replica: ReplicaService, turns: TaskQueue, keysMax: number) {
+  constructor(replica: ReplicaService, tasks: TaskQueue, keysMax: number) {
     this.#replica = replica;
-    this.#turns = turns;
+    this.#tasks = tasks;
     this.#keysMax = keysMax;
   }
 
@@ -55,20 +55,20 @@ export class ReadBatcher {
   get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
     return new Promise((resolve, reject) => {
       const waiter = { key, resolve, reject };
-      const batch = this.#joining.find((one) => stepOf(one.deadlineMs) === stepOf(deadlineMs));
+      const batch = this.#pending.find((one) => stepOf(one.deadlineMs) === stepOf(deadlineMs));
       if (batch !== undefined) {
         batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
         batch.waiters.push(waiter);
         return;
       }
-      if (this.#joining.length === 0) setImmediate(() => this.#depart());
-      this.#joining.push({ deadlineMs, waiters: [waiter] });
+      if (this.#pending.length === 0) setImmediate(() => this.#flush());
+      this.#pending.push({ deadlineMs, waiters: [waiter] });
     });
   }
 
-  #depart(): void {
-    const batches = this.#joining;
-    this.#joining = [];
+  #flush(): void {
+    const batches = this.#pending;
+    this.#pending = [];
     for (const batch of batches) {
       this.#serve(batch).catch((error: unknown) => {
         for (const waiter of batch.waiters) waiter.reject(error);
@@ -83,7 +83,7 @@ export class ReadBatcher {
     while (from < waiters.length) {
       const part = waiters.slice(from, from + this.#keysMax);
       const keys = part.map((waiter) => waiter.key);
-      const { records, revision } = await this.#turns.run(() => readCurrent(replica, keys));
+      const { records, revision } = await this.#tasks.run(() => readCurrent(replica, keys));
       for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
       from += records.length;
       // Large values: their responses must be on their way, or rejected, before more are read.

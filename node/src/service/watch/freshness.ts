@@ -4,7 +4,7 @@
  * the periodic read barriers of the health check keep low (replica/data-age.ts).
  */
 import type { Config } from "../../config/index.ts";
-import type { NodeService } from "../../replica/index.ts";
+import type { AdminPort } from "../admin/port.ts";
 import { ApiError } from "../api-error.ts";
 
 /**
@@ -14,11 +14,11 @@ import { ApiError } from "../api-error.ts";
 const ELECTION_TIMEOUTS = 5;
 
 export class Freshness {
-  readonly #node: NodeService;
+  readonly #node: AdminPort;
   readonly #ageMsMax: number;
   readonly #checkMs: number;
 
-  constructor(node: NodeService, { raft, replica }: Pick<Config, "raft" | "replica">) {
+  constructor(node: AdminPort, { raft, replica }: Pick<Config, "raft" | "replica">) {
     this.#node = node;
     this.#ageMsMax = replica.healthCheckMs + ELECTION_TIMEOUTS * raft.electionTimeoutMs;
     this.#checkMs = raft.electionTimeoutMs / 4;

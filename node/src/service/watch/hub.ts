@@ -115,7 +115,7 @@ export class Watches {
     if (this.#open >= watchesMax) {
       throw new ApiError("OVERLOADED", `${watchesMax} watches are open`);
     }
-    const replica = this.#ports.gate.authorize(caller, needsOfWatch(request));
+    const replica = this.#ports.gate.authorize(caller, permissionsForWatch(request));
     // They stay in memory for as long as the watch does.
     const { start, end } = request.range;
     for (const key of [start, end]) if (key !== null) checkKeyLength(key, limits);
@@ -191,7 +191,7 @@ export class Watches {
   async #next(watch: Watch, caller: Caller): Promise<WatchPage> {
     if (this.#isClosed) throw shuttingDown();
     this.#checkFreshness();
-    const replica = this.#ports.gate.reauthorize(caller, needsOfWatch(watch.request));
+    const replica = this.#ports.gate.reauthorize(caller, permissionsForWatch(watch.request));
     this.#replica = replica;
     const endsAt = performance.now() + caller.deadlineMs;
     while (
@@ -359,7 +359,7 @@ function pick(list: readonly Change[], isWanted: (change: Change) => boolean): r
   return wanted.length === list.length ? list : wanted;
 }
 
-function needsOfWatch({ range }: WatchRequest) {
+function permissionsForWatch({ range }: WatchRequest) {
   return [{ verb: "read", ranges: [range] }] as const;
 }
 

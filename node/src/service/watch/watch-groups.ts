@@ -1,7 +1,7 @@
 /** Summarizes the open watches for administrators: grouped by client and keys, slowest first. */
 import { prefixEnd, WATCH_GROUPS_MAX, type WatchGroup } from "@kvcluster/protocol";
 import type { Identity, KeyRange } from "../authorization.ts";
-import { keyToJson } from "../kv/json-key.ts";
+import { keyToJson } from "../kv/keys.ts";
 import { toOrder } from "./changes.ts";
 
 interface OpenWatch {

@@ -7,7 +7,7 @@ import {
   verbs,
 } from "@kvcluster/protocol";
 import Type from "typebox";
-import { type AccessQuestion, ApiError } from "../../../service/index.ts";
+import { ApiError, type RulesFilter } from "../../../service/index.ts";
 import { validatorOf } from "../request/validation.ts";
 import { binary, jsonResponse, type QueryOf, type Route, route } from "../route.ts";
 
@@ -43,14 +43,14 @@ function readClaims(text: string | undefined): Claims | null {
   throw new ApiError("INVALID_PARAMETER", 'parameter as must be claims: {"iss":"…","sub":"…"}');
 }
 
-function readQuestion(query: QueryOf<typeof rulesParameters>): AccessQuestion {
+function readFilter(query: QueryOf<typeof rulesParameters>): RulesFilter {
   const { key = null, verb } = query;
   const as = readClaims(query.as);
   if (verb === undefined) {
-    if (key === null) return { deed: null, as };
+    if (key === null) return { action: null, as };
     throw new ApiError("INVALID_PARAMETER", "parameter key needs verb");
   }
-  if ((key === null) === (verb === "admin")) return { deed: { verb, key: key ?? noKey }, as };
+  if ((key === null) === (verb === "admin")) return { action: { verb, key: key ?? noKey }, as };
   const rule = verb === "admin" ? "admin isn't bound to a key" : `${verb} needs parameter key`;
   throw new ApiError("INVALID_PARAMETER", rule);
 }
@@ -80,7 +80,7 @@ export const accessRoutes: readonly Route[] = [
       response: { 200: accessRulesSchema },
     },
     handler: async ({ caller, service, query }) => {
-      const rules = service.gate.accessRules(caller, readQuestion(query));
+      const rules = service.gate.accessRules(caller, readFilter(query));
       return jsonResponse({ ...rules, quotas: service.quotas.inForce });
     },
   }),

@@ -11,7 +11,7 @@ import {
   type TransactionOperation,
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { KeyRange, Need } from "../authorization.ts";
+import type { KeyRange, Permission } from "../authorization.ts";
 import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
 import { batchTooLarge } from "./writes.ts";
 
@@ -36,7 +36,7 @@ export interface Footprint {
   readonly writes: readonly KeyRange[];
 }
 
-export function needsOfTransaction(transaction: ClientTransaction): readonly Need[] {
+export function permissionsForTransaction(transaction: ClientTransaction): readonly Permission[] {
   const { reads, writes } = footprintOf(transaction);
   return [
     ...(reads.length === 0 ? [] : [{ verb: "read", ranges: reads } as const]),
@@ -170,29 +170,29 @@ function changesOf(operation: ClientOperation): Changes {
 interface PlacedPut {
   readonly key: Uint8Array;
   /** Of the operation in its branch. */
-  readonly place: number;
+  readonly entry: number;
 }
 
 /** @throws ApiError DUPLICATE_KEY when two operations of a branch can change the same key */
 function checkDistinct(branch: readonly ClientOperation[]): void {
   const changes = branch.map(changesOf);
   const puts: PlacedPut[] = changes
-    .flatMap(({ puts }, place) => puts.map(({ start }) => ({ key: start, place })))
-    .sort((one, other) => Buffer.compare(one.key, other.key) || one.place - other.place);
+    .flatMap(({ puts }, entry) => puts.map(({ start }) => ({ key: start, entry })))
+    .sort((one, other) => Buffer.compare(one.key, other.key) || one.entry - other.entry);
   /** For each put, the next one of another operation. */
   const others = new Array<PlacedPut | undefined>(puts.length);
   for (let at = puts.length - 2; at >= 0; at -= 1) {
     const [here, next] = [puts[at], puts[at + 1]];
-    others[at] = here?.place === next?.place ? others[at + 1] : next;
+    others[at] = here?.entry === next?.entry ? others[at + 1] : next;
   }
   for (const [at, put] of puts.entries()) {
     const other = others[at];
     if (other !== undefined && Buffer.compare(other.key, put.key) === 0) throw duplicate();
   }
-  for (const [place, { deletes }] of changes.entries()) {
+  for (const [entry, { deletes }] of changes.entries()) {
     for (const range of deletes) {
       const at = firstFrom(puts, range.start);
-      const found = puts[at]?.place === place ? others[at] : puts[at];
+      const found = puts[at]?.entry === entry ? others[at] : puts[at];
       if (found !== undefined && isBeforeEnd(found.key, range)) throw duplicate();
     }
   }
