@@ -1,7 +1,7 @@
 /**
  * Detects that this node has lost contact with its cluster. An open connection proves nothing:
  * the node may be cut off, or too slow to apply the log. The measure is the age of its data, which
- * the periodic read barriers of the health check keep low (replica/data-age.ts).
+ * the periodic read barriers of the health check keep low (`DataAge` in replica/).
  */
 import type { Config } from "../../config/index.ts";
 import type { AdminPort } from "../admin/port.ts";
