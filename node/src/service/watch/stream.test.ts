@@ -42,7 +42,7 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
     return watch;
   };
   const deliver = async (): Promise<void> => await stream.deliver(await add(), encoder);
-  return { caller, connection, stream, sent, control, add, deliver };
+  return { caller, connection, stream, encoder, sent, control, add, deliver };
 }
 
 /** Each string is one revision, with a key for each letter. */
@@ -68,6 +68,28 @@ test("progress doesn't overtake the events that a slow client hasn't read", asyn
   written.resolve();
   await progress;
   assert.deepEqual([sent, api.setup.service.watchBuffers.bytes], [["ab", "cd", "progress 2"], 0]);
+  stream.close();
+  await delivering;
+});
+
+test("events aren't kept beside their encoded copy while the client doesn't read", async () => {
+  await using api = await makeApi();
+  await write(api, "ab", "c");
+  const { stream, encoder, sent, control, deliver } = makeStream(api);
+  const lists: string[][] = [];
+  const { sendEvents } = encoder;
+  encoder.sendEvents = (batch) => {
+    lists.push(batch.events);
+    return sendEvents(batch);
+  };
+  const written = Promise.withResolvers<void>();
+  control.written = written.promise;
+  const delivering = deliver();
+  await until(() => sent.length === 1);
+  assert.deepEqual(lists, [[]]);
+  written.resolve();
+  await until(() => sent.length === 2);
+  assert.deepEqual(sent, ["ab", "c"]);
   stream.close();
   await delivering;
 });

@@ -66,6 +66,7 @@ export interface WatchEncoder<Event> {
   addEvent(events: Event[], change: Change): Promise<number>;
   /** Confirms that the watch is open. It precedes all other messages of the watch. */
   sendCreated(): Written;
+  /** Must encode the events before it returns: the stream then empties their list. */
   sendEvents(batch: EventBatch<Event>): Written;
   /** The watch is idle, and all of its events up to `revision` have been sent. */
   sendProgress(revision: number): Written;
@@ -251,9 +252,9 @@ export class WatchStream {
           first = await this.#sendLong(encoder.wholeRevisions.sendLong, watch, batch);
           continue;
         }
+        first += events.length;
         await this.#send(watch, encoder, batch);
         buffers.release(connection);
-        first += events.length;
       }
     } finally {
       // The client discards the parts that it has, and resumes at that revision.
@@ -297,6 +298,8 @@ export class WatchStream {
       if (!this.#continues(watch)) return undefined;
       const written = encoder.sendEvents(batch);
       this.#isInRevision = batch.isPartial;
+      // The reservation covers one copy, and the connection now has it.
+      batch.events.length = 0;
       return written;
     });
   }
