@@ -57,7 +57,7 @@ async function runWith(
 ): Promise<void> {
   const [program] = command;
   // Loaded here, so that other commands start without it.
-  const { Job } = await import("./job.ts");
+  const { Job } = await import("./process-tree.ts");
   // A signal may have come in the last moment of the wait.
   stops.isAsked.signal.throwIfAborted();
   lock.signal.throwIfAborted();

@@ -7,7 +7,7 @@ import type {
   PendingChange,
 } from "@kvcluster/protocol";
 import { type Finding, formatCount, kubectl, logsCommand, sortFindings } from "./finding.ts";
-import { type Operated, operatedBy } from "./operated.ts";
+import { type Operated, operatedBy } from "./operator-managed.ts";
 
 /** As in the alert KVClusterSlowDisk. */
 export const SYNC_P99_MS_MAX = 250;

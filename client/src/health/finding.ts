@@ -1,5 +1,5 @@
 /** The result of a health rule. */
-import type { Operated } from "./operated.ts";
+import type { Operated } from "./operator-managed.ts";
 
 /**
  * - `critical`: requests fail, or one more failure makes them fail.

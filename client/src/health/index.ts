@@ -15,7 +15,7 @@ export {
 } from "./cluster.ts";
 export { describeRotation, describeUse, type KeyUse, keyUses } from "./encryption-keys.ts";
 export { type Finding, type Severity, sortFindings } from "./finding.ts";
-export { type Operated, operatedBy } from "./operated.ts";
+export { type Operated, operatedBy } from "./operator-managed.ts";
 export {
   type CertificateHealth,
   certificateHealth,

@@ -2,7 +2,7 @@
 import type { CertificateInUse, ClusterSecurity, MemberSecurity } from "@kvcluster/protocol";
 import { type KeyUse, keyUses } from "./encryption-keys.ts";
 import { type Finding, formatCount, kubectl, logsCommand, sortFindings } from "./finding.ts";
-import type { Operated } from "./operated.ts";
+import type { Operated } from "./operator-managed.ts";
 
 /** As in the alert KVClusterCertificateExpiring. */
 const LIFETIME_LEFT_MIN = 0.2;

@@ -114,7 +114,7 @@ export {
   valueOwner,
   writeEventKey,
   writeHistoryKey,
-} from "./key-space.ts";
+} from "./engine-layout.ts";
 export { readReencryption, withValue, writeReencryption } from "./reencryption.ts";
 export {
   allComparisons,

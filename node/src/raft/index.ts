@@ -1,6 +1,5 @@
 /** The Raft consensus algorithm as a deterministic state machine without I/O. See README.md. */
 
-export { whyImpossible } from "./admission.ts";
 export type {
   Acceptance,
   Effects,
@@ -23,6 +22,7 @@ export {
 } from "./confchange/codec.ts";
 export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
 export type { TermRun } from "./log/term-runs.ts";
+export { whyImpossible } from "./message-checks.ts";
 export type {
   AppendEntries,
   AppendEntriesResponse,

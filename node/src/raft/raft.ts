@@ -3,7 +3,7 @@
  * that has its rule. It uses no I/O, no clock, and only the random generator that it is given, so
  * the same inputs produce the same effects.
  */
-import { admit, isImpossible } from "./admission.ts";
+
 import type { Effects, Input, Progress, RaftOptions, RaftRestore, RaftStatus } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
 import {
@@ -24,6 +24,7 @@ import {
 import { continueTransfer, tickTransfer, transferLeadership } from "./election/transfer.ts";
 import { handleRequestPreVote, handleRequestVote } from "./election/vote.ts";
 import type { TermRun } from "./log/term-runs.ts";
+import { admit, isImpossible } from "./message-checks.ts";
 import type { Message } from "./messages.ts";
 import { isLive, isRecentlyActive, type Leadership, type NodeState, roleOf } from "./node-state.ts";
 import { propose } from "./proposals.ts";

@@ -2,6 +2,18 @@
  * The replica driver. It runs one member of a Raft group: it connects the pure Raft core to storage
  * and the transport (ports.ts), and offers proposals and read barriers to the service (service.ts).
  */
+
+export type {
+  AppliedListeners,
+  ClientIdentity,
+  JoinRequest,
+  NodePhase,
+  NodeService,
+  ReplicaErrorCode,
+  ReplicaService,
+  ReplicaStatus,
+} from "./api.ts";
+export { ReplicaError } from "./api.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -37,17 +49,6 @@ export type {
   UsageMeter,
 } from "./ports.ts";
 export { Replica } from "./replica.ts";
-export type {
-  AppliedListeners,
-  ClientIdentity,
-  JoinRequest,
-  NodePhase,
-  NodeService,
-  ReplicaErrorCode,
-  ReplicaService,
-  ReplicaStatus,
-} from "./service.ts";
-export { ReplicaError } from "./service.ts";
 export type {
   EventsResult,
   GetResult,

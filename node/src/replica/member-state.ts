@@ -3,9 +3,9 @@
  * was removed or has diverged.
  */
 import type { NodeId, RaftStatus } from "../raft/index.ts";
+import { ReplicaError } from "./api.ts";
 import type { Health } from "./checks/health.ts";
 import type { Divergence } from "./ports.ts";
-import { ReplicaError } from "./service.ts";
 
 export interface ReadinessFacts {
   readonly nowMs: number;

@@ -12,11 +12,11 @@ import {
   whyImpossible,
 } from "../raft/index.ts";
 import type { HashCheck } from "./checks/hash-check.ts";
+import type { SettingsAgreement } from "./cluster-settings/agreement.ts";
 import type { LeaseRequests } from "./leases/requests.ts";
 import type { PeerMessage } from "./ports.ts";
 import type { AdminRequests } from "./requests/admin-requests.ts";
 import type { Forwarding } from "./requests/forwarding.ts";
-import type { SettingsAgreement } from "./settings/agreement.ts";
 
 export interface PeerIntakePorts {
   readonly forwarding: Forwarding;

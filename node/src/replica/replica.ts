@@ -12,8 +12,11 @@ import {
   type RaftStatus,
   type SnapshotMetadata,
 } from "../raft/index.ts";
+import type { ReplicaCounters, ReplicaService, ReplicaStatus } from "./api.ts";
 import { Applier } from "./applier.ts";
 import { Health } from "./checks/health.ts";
+import { SettingsAgreement } from "./cluster-settings/agreement.ts";
+import { KeyRetirement } from "./cluster-settings/reencryption.ts";
 import { CoreLoop } from "./core-loop.ts";
 import { Housekeeping } from "./housekeeping.ts";
 import { createLeases, type LeaseRequests } from "./leases/requests.ts";
@@ -34,9 +37,6 @@ import { Forwarding } from "./requests/forwarding.ts";
 import type { PendingRequests, Survived } from "./requests/pending-requests.ts";
 import { ProposalTable } from "./requests/proposals.ts";
 import { ReadBarriers } from "./requests/read-barriers.ts";
-import type { ReplicaCounters, ReplicaService, ReplicaStatus } from "./service.ts";
-import { SettingsAgreement } from "./settings/agreement.ts";
-import { KeyRetirement } from "./settings/reencryption.ts";
 import { isSnapshotWanted, SnapshotReceiver } from "./snapshots/receiver.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
 import type { StateReader } from "./state-reader.ts";

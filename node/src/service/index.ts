@@ -36,7 +36,7 @@ export type { TransactionResult } from "./kv/transactions.ts";
 export { batchTooLarge } from "./kv/writes.ts";
 export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";
 export type { ClientUsage } from "./limits/clients.ts";
-export { type ApiLog, LineLimit, limitErrorLines } from "./limits/log-limit.ts";
+export { type ApiLog, LineLimit, limitErrorLines } from "./limits/logging-rate.ts";
 export { MemoryBudget, type MemoryClient, type MemoryUsage } from "./limits/memory-budget.ts";
 export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore } from "./limits/semaphore.ts";
@@ -44,6 +44,7 @@ export type { Consistency, StaleLimit, StateAge } from "./replica/port.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export type { Change } from "./watch/changes.ts";
+export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export {
   type EventBatch,
@@ -51,4 +52,3 @@ export {
   type WatchEncoder,
   type WatchStream,
 } from "./watch/stream.ts";
-export type { Watch, WatchRequest } from "./watch/watch.ts";

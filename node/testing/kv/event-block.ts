@@ -6,7 +6,7 @@ import {
   type StoredEvent,
   writeEvent,
 } from "../../src/kv/codec/event.ts";
-import { EVENT_KEY_BYTES, type EventPosition, writeEventKey } from "../../src/kv/key-space.ts";
+import { EVENT_KEY_BYTES, type EventPosition, writeEventKey } from "../../src/kv/engine-layout.ts";
 
 export function encodeEventBlock(events: readonly (EventPosition & StoredEvent)[]): Uint8Array {
   const block = new ByteWriter().u8(EVENT_BLOCK_FORMAT);

@@ -10,9 +10,9 @@ import {
   toNodeId,
   toTerm,
 } from "../../src/raft/index.ts";
+import { ReplicaError } from "../../src/replica/api.ts";
 import type { Applied, SealingKeys, StateSummary } from "../../src/replica/ports.ts";
 import type { Accepted } from "../../src/replica/requests/pending-requests.ts";
-import { ReplicaError } from "../../src/replica/service.ts";
 
 export function at(index: number): LogIndex {
   return toLogIndex(index);

@@ -12,8 +12,8 @@ import {
   type KVClusterStatus,
 } from "../model/index.ts";
 import type { ClusterKey, KubePort, KubeView, ReadMode } from "../reconcile/index.ts";
-import { AbsenceMemory } from "./cache/absence-memory.ts";
 import type { Caches } from "./cache/caches.ts";
+import { AbsenceMemory } from "./cache/missing-pods.ts";
 import { MutationMemory } from "./cache/mutation-memory.ts";
 import { OwnWrites } from "./cache/own-writes.ts";
 import type { KubeConnection } from "./client/connection.ts";

@@ -39,7 +39,6 @@ export {
 export { type Alert, runbookOf } from "./desired/monitoring/alert.ts";
 export { operatorAlerts, operatorRuleGroups } from "./desired/monitoring/operator-alerts.ts";
 export { clusterAlerts, clusterRuleGroups } from "./desired/monitoring/prometheus-rule.ts";
-export { type Mutation, mutationOf } from "./desired/mutations.ts";
 export { canonicalJson } from "./desired/stable-hash.ts";
 export {
   CLIENTS_CERTIFICATE,
@@ -53,6 +52,7 @@ export {
   serviceHosts,
   tlsModeOf,
 } from "./desired/tls.ts";
+export { type Mutation, mutationOf } from "./desired/webhook-changes.ts";
 export type { KubeObject, OwnerReference } from "./kube-object.ts";
 export {
   API_GROUP,

@@ -7,7 +7,7 @@ import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
 import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
-import type { Mutation } from "./desired/mutations.ts";
+import type { Mutation } from "./desired/webhook-changes.ts";
 import type { KubeObject } from "./kube-object.ts";
 import type { Scheme } from "./names.ts";
 

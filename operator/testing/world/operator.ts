@@ -1,7 +1,7 @@
 /**
- * The operator of a simulated world: passes as `reconcile/pass.ts` makes them. Repairs on what a
- * late cache shows, everything else on a fresh read, the status with its version as a precondition;
- * it may die after any write.
+ * The operator of a simulated world: passes as `reconcile/reconcile.ts` makes them. Repairs on what
+ * a late cache shows, everything else on a fresh read, the status with its version as a
+ * precondition; it may die after any write.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeView, Observed, OperatorDefaults } from "../../src/model/observed.ts";

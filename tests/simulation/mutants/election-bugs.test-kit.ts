@@ -83,7 +83,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "Raft §5.1",
     edits: [
       {
-        file: "raft/admission.ts",
+        file: "raft/message-checks.ts",
         find: "  if (message.term === node.currentTerm) return true;",
         replace: "  if (message.term <= node.currentTerm) return true;",
       },
@@ -95,7 +95,7 @@ export const electionBugs: readonly Mutant[] = [
     seenIn: "thesis §4.2.3",
     edits: [
       {
-        file: "raft/admission.ts",
+        file: "raft/message-checks.ts",
         find: "      if (!message.leadershipTransfer && isLeaderAlive(node)) return false;\n",
         replace: "",
       },

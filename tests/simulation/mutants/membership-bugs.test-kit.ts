@@ -186,7 +186,7 @@ export const membershipBugs: readonly Mutant[] = [
     seenIn: "openraft FAQ",
     edits: [
       {
-        file: "raft/admission.ts",
+        file: "raft/message-checks.ts",
         find: "  if (message.to !== node.id || message.from === node.id) return false;\n",
         replace: "",
       },

@@ -5,7 +5,7 @@ import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { encodeEventBlock } from "../../../testing/kv/event-block.ts";
 import { type Draw, drawCommand, drawFrom, drawKey } from "../../../testing/kv/random-command.ts";
 import { DecodeError } from "../../codec/index.ts";
-import { decodeEventKey, decodeHistoryKey, eventKey, historyKey } from "../key-space.ts";
+import { decodeEventKey, decodeHistoryKey, eventKey, historyKey } from "../engine-layout.ts";
 import { toRevision } from "../types.ts";
 import { decodeCommand, encodeCommand, readHeader } from "./command.ts";
 import { decodeEvent, decodeEventBlock } from "./event.ts";

@@ -10,7 +10,7 @@
  * block. Block boundaries aren't replicated.
  */
 import { ByteReader, DecodeError } from "../../codec/index.ts";
-import { decodeEventKey, EVENT_KEY_BYTES, type EventPosition } from "../key-space.ts";
+import { decodeEventKey, EVENT_KEY_BYTES, type EventPosition } from "../engine-layout.ts";
 import type { Revision } from "../types.ts";
 import { toRevision } from "../types.ts";
 import { readU64, type Scratch, writeU64 } from "./record.ts";

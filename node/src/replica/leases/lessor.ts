@@ -6,8 +6,8 @@
  */
 import type { Command } from "../../kv/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
+import type { LeaseCounts } from "../api.ts";
 import type { Applied, LeaseQuery, StateSummary } from "../ports.ts";
-import type { LeaseCounts } from "../service.ts";
 import type { LeaseRow, StateReader } from "../state-reader.ts";
 import { LeaseCheckpoints } from "./checkpoints.ts";
 import { LeaseTimers } from "./timers.ts";

@@ -4,10 +4,10 @@
  * sent to the next leader, until its deadline.
  */
 import type { Input, NodeId, RaftStatus } from "../../raft/index.ts";
+import { type LeaseCounts, ReplicaError, type ReplicaErrorCode } from "../api.ts";
 import type { Applied, LeaseQuery, PeerMessage, ReplicaSetup } from "../ports.ts";
 import { NumberedQueue } from "../requests/numbered-queue.ts";
 import type { PendingRequests } from "../requests/pending-requests.ts";
-import { type LeaseCounts, ReplicaError, type ReplicaErrorCode } from "../service.ts";
 import { Lessor, type LessorPorts } from "./lessor.ts";
 
 type LeaseRequest = Extract<PeerMessage, { readonly type: "leaseRequest" }>;

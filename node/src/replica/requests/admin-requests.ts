@@ -12,8 +12,8 @@ import {
   type Rejection,
   toLogIndex,
 } from "../../raft/index.ts";
+import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
 import type { AdminOutcome, AdminRequest, Applied, PeerMessage } from "../ports.ts";
-import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
 import type { Accepted, PendingRequests, Survived } from "./pending-requests.ts";
 import { requestKind, toRequestId } from "./pending-requests.ts";
 

@@ -13,6 +13,7 @@ import {
   type Term,
   toTerm,
 } from "../../raft/index.ts";
+import type { ReplicaErrorCode } from "../api.ts";
 import type {
   Applied,
   ForwardedProposal,
@@ -21,7 +22,6 @@ import type {
   Runtime,
   StateSummary,
 } from "../ports.ts";
-import type { ReplicaErrorCode } from "../service.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
 import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";

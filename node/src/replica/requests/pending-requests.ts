@@ -11,8 +11,8 @@ import type {
   RaftStatus,
   Rejection,
 } from "../../raft/index.ts";
+import type { ReplicaErrorCode } from "../api.ts";
 import type { Applied, StateSummary } from "../ports.ts";
-import type { ReplicaErrorCode } from "../service.ts";
 
 /**
  * Ids that the driver gives to the core. The kind is in the low bits, so that a rejection finds its

@@ -6,8 +6,8 @@
  */
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";
+import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
 import type { ProposalResult } from "../ports.ts";
-import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 
 export interface PendingProposal {

@@ -4,8 +4,8 @@
  * for again, because a read has no effect.
  */
 import type { Input, LogIndex, RaftStatus, Rejection } from "../../raft/index.ts";
+import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
 import type { Applied, StateSummary } from "../ports.ts";
-import { ReplicaError, type ReplicaErrorCode } from "../service.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
 import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";

@@ -22,8 +22,8 @@ import type { ClientTransaction } from "../kv/transaction-request.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Change } from "../watch/changes.ts";
+import type { WatchRequest } from "../watch/cursor.ts";
 import type { Watches } from "../watch/hub.ts";
-import type { WatchRequest } from "../watch/watch.ts";
 
 export interface LocksPorts {
   readonly keys: Keys;

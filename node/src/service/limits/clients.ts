@@ -13,7 +13,7 @@ import {
 } from "@kvcluster/protocol";
 import { ApiError, type ApiErrorExtras } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import { LineLimit } from "./log-limit.ts";
+import { LineLimit } from "./logging-rate.ts";
 
 /** With this many clients in memory, those without requests and watches are evicted. */
 export const CLIENTS_MAX = 16_384;

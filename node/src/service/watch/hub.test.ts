@@ -6,7 +6,7 @@ import { drawFrom } from "../../../testing/kv/random-command.ts";
 import type { Caller } from "../gate.ts";
 import type { Service } from "../service.ts";
 import type { Change } from "./changes.ts";
-import type { Watch, WatchPage, WatchRequest } from "./watch.ts";
+import type { Watch, WatchPage, WatchRequest } from "./cursor.ts";
 
 function bytes(text: string): Uint8Array {
   return Buffer.from(text);

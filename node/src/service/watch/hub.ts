@@ -20,9 +20,9 @@ import type { WatchBuffers } from "../limits/watch-buffers.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 import { type Change, type Changes, changesOf, compacted } from "./changes.ts";
+import { Watch, type WatchPage, type WatchRequest } from "./cursor.ts";
 import type { Freshness } from "./freshness.ts";
 import { type WatchClient, WatchStream } from "./stream.ts";
-import { Watch, type WatchPage, type WatchRequest } from "./watch.ts";
 import { groupWatches } from "./watch-groups.ts";
 
 /** Events that one step reads from the store. */

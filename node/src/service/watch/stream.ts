@@ -14,7 +14,7 @@ import type { MemoryClient } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { WatchBuffers } from "../limits/watch-buffers.ts";
 import type { Change } from "./changes.ts";
-import type { Watch } from "./watch.ts";
+import type { Watch } from "./cursor.ts";
 
 /** How often an idle watch reports its progress and has its client's credentials checked. */
 export const PROGRESS_INTERVAL_MS = 5_000;

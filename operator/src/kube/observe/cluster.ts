@@ -16,8 +16,8 @@ import {
   POD_SELECTOR,
 } from "../../model/index.ts";
 import type { ClusterKey, KubeView, ReadMode } from "../../reconcile/index.ts";
-import type { AbsenceMemory } from "../cache/absence-memory.ts";
 import type { Caches } from "../cache/caches.ts";
+import type { AbsenceMemory } from "../cache/missing-pods.ts";
 import type { MutationMemory } from "../cache/mutation-memory.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { isOwnedBy, type LiveObject, labelOf, recordOf } from "../client/decode-json.ts";

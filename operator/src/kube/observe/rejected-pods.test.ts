@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { live } from "../../../testing/kube/kube-fixtures.ts";
 import { ManualClock, ScriptedApiServer } from "../../../testing/kube/scripted-api-server.ts";
 import type { RejectedPod } from "../../model/index.ts";
-import { AbsenceMemory } from "../cache/absence-memory.ts";
+import { AbsenceMemory } from "../cache/missing-pods.ts";
 import { resources } from "../client/resources.ts";
 import { readRejections } from "./rejected-pods.ts";
 

@@ -3,7 +3,7 @@
  * range rejects them. The reason is read when a pod is missing, and is used only in messages.
  */
 import type { RejectedPod } from "../../model/index.ts";
-import type { AbsenceMemory } from "../cache/absence-memory.ts";
+import type { AbsenceMemory } from "../cache/missing-pods.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { at, type LiveObject, numberOf, textOf, timeOf } from "../client/decode-json.ts";
 import { isKubeError } from "../client/kube-error.ts";

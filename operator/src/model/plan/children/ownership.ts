@@ -5,7 +5,7 @@
  */
 import type { KVCluster, Retention } from "../../api/types.ts";
 import { isOwnedByRetention } from "../../desired/metadata.ts";
-import { describeMutation, explains } from "../../desired/mutations.ts";
+import { describeMutation, explains } from "../../desired/webhook-changes.ts";
 import type { Observed, ObservedClaim, ObservedOwnership } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";

@@ -1,7 +1,7 @@
 /** Can clients of the Service read and write? The operator only reports this condition. */
 import { selectorLabels } from "../../names.ts";
 import type { ChildrenPlan } from "../children/children.ts";
-import { isEndpoint, whyWritesAreRejected } from "../facts/clients.ts";
+import { isEndpoint, whyWritesAreRejected } from "../facts/availability.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import { whyRecoveryIsRequired } from "../facts/lost-quorum.ts";

@@ -1,6 +1,6 @@
 /** The condition Degraded: all problems, even if the store serves. The worst gives the reason. */
 import type { ChildrenPlan } from "../children/children.ts";
-import { findAlarms, isNodeReady } from "../facts/clients.ts";
+import { findAlarms, isNodeReady } from "../facts/availability.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
 import { describeInstance, type Instance, isFailing, isStuck } from "../facts/instances.ts";
 import { findVolumeProblems } from "../facts/object-health.ts";

@@ -2,7 +2,7 @@
  * Which outdated member restarts next, and what it has to wait for. The new revision may be the
  * cure, so impaired members go first and don't wait for each other. No restart may cost a quorum.
  */
-import { isEndpoint, isNodeReady } from "../facts/clients.ts";
+import { isEndpoint, isNodeReady } from "../facts/availability.ts";
 import type { Facts } from "../facts/facts.ts";
 import { type Instance, isFailing } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";

@@ -5,7 +5,7 @@
  * exceptions that let a correction reach pods that are already impaired.
  */
 import { formatTime, parseTime } from "../../time.ts";
-import { isAuditBlocked, isNodeReady } from "../facts/clients.ts";
+import { isAuditBlocked, isNodeReady } from "../facts/availability.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
 import { describeInstance, type Instance } from "../facts/instances.ts";
 import { describeLag, type MemberFact } from "../facts/members.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { StoreAction } from "../action.ts";
-import { isAuditBlocked } from "../facts/clients.ts";
+import { isAuditBlocked } from "../facts/availability.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
 import { recoveryResult } from "../recovery/report.ts";
 import { addresses } from "./addresses.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LineLimit, limitErrorLines } from "./log-limit.ts";
+import { LineLimit, limitErrorLines } from "./logging-rate.ts";
 
 test("lines beyond the limit are left out and counted on the next line", () => {
   const limit = new LineLimit(2);

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { endOf, noKeys, statusWith, summaryAt } from "../../../testing/replica/replica.ts";
 import { type ClusterSettings, type Reencryption, toRevision } from "../../kv/index.ts";
+import { ReplicaError } from "../api.ts";
 import type { ReplicaSetup } from "../ports.ts";
-import { ReplicaError } from "../service.ts";
 import {
   KeyRetirement,
   nextStep,

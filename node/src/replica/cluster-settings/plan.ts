@@ -5,8 +5,8 @@
  */
 import { type ClusterSettings, isSameKey, type SealingKey } from "../../kv/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
+import type { KeyNeed } from "../api.ts";
 import type { Announcement, PendingChange } from "../ports.ts";
-import type { KeyNeed } from "../service.ts";
 
 export interface SettingsFacts {
   /** The leader's own announcement. */

@@ -16,7 +16,7 @@ import {
   historyRange,
   historySegmentRange,
   prefixEnd,
-} from "./key-space.ts";
+} from "./engine-layout.ts";
 import { toRevision } from "./types.ts";
 
 const REVISIONS = [0, 1, 2, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1].map(toRevision);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { until } from "../../../client/testing/http/backend.ts";
-import { listProcesses } from "./job.ts";
+import { listProcesses } from "./process-tree.ts";
 
 /** Starts a child, an orphan, and a child in another session. Prints their PIDs, and its own. */
 const SCRIPT = `
@@ -19,7 +19,7 @@ const SCRIPT = `
 
 /** Runs the script as a job, and kills it on SIGUSR2. */
 const supervisor = `
-  import { Job } from ${JSON.stringify(join(import.meta.dirname, "job.ts"))};
+  import { Job } from ${JSON.stringify(join(import.meta.dirname, "process-tree.ts"))};
   const job = new Job(["sh", "-c", process.env.SCRIPT], process.env);
   process.on("SIGUSR2", () => job.kill());
   process.on("SIGTERM", () => job.forward("SIGTERM"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember } from "@kvcluster/protocol";
-import { operatedBy } from "./operated.ts";
+import { operatedBy } from "./operator-managed.ts";
 
 const member: ClusterMember = {
   ...{ id: 1, incarnation: "1".repeat(32), name: "store-0", role: "voter" },

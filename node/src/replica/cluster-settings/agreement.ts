@@ -11,6 +11,7 @@ import {
   type SealingKey,
 } from "../../kv/index.ts";
 import type { NodeId, RaftStatus } from "../../raft/index.ts";
+import { type KeyNeed, ReplicaError } from "../api.ts";
 import type {
   Announcement,
   PeerMessage,
@@ -18,7 +19,6 @@ import type {
   SealingKeys,
   StateSummary,
 } from "../ports.ts";
-import { type KeyNeed, ReplicaError } from "../service.ts";
 import { needsOfKeys, planSettings } from "./plan.ts";
 
 export interface AgreementPorts {

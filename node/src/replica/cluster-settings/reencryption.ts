@@ -4,9 +4,9 @@
  * retires its older keys by itself. It must never do so while anything that can be read needs them.
  */
 import type { Command } from "../../kv/index.ts";
+import type { ReplicaStatus, UnreadableValue } from "../api.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { ReplicaSetup, StateSummary } from "../ports.ts";
-import type { ReplicaStatus, UnreadableValue } from "../service.ts";
 
 /** One command has at most so many keys, and values of so many bytes, or a single larger one. */
 export const KEYS_MAX = 512;
