@@ -9,8 +9,8 @@ import {
   type StreamListener,
 } from "./http2/index.ts";
 
-/** Memory of an open stream, without its headers. */
-export const STREAM_BYTES: number = 2 * 1024;
+/** Memory of an open stream without its headers, as measured for an idle watch stream. */
+export const STREAM_BYTES: number = 8 * 1024;
 
 interface Stream {
   readonly owner: MemoryClient;
