@@ -27,7 +27,7 @@ export interface ProductionPackage {
   /** One of our workspaces names it itself. */
   readonly isDirect: boolean;
   /** What the rules do not allow, each in words. */
-  readonly faults: readonly string[];
+  readonly problems: readonly string[];
 }
 
 /** Licences that let this be shipped under Apache-2.0. */
@@ -85,17 +85,17 @@ function directNames(): ReadonlySet<string> {
 }
 
 function faultsOf(name: string, entry: LockEntry): readonly string[] {
-  const faults: string[] = [];
+  const problems: string[] = [];
   const licence = entry.license ?? "none";
   // SPDX: all parts of `(A AND B)` apply.
   const parts = licence.replace(/^\((.*)\)$/, "$1").split(" AND ");
-  if (!parts.every((part) => allowedLicences.has(part))) faults.push(`licence ${licence}`);
-  if (entry.integrity === undefined) faults.push("no integrity");
-  if (entry.deprecated !== undefined) faults.push(`deprecated: ${entry.deprecated}`);
+  if (!parts.every((part) => allowedLicences.has(part))) problems.push(`licence ${licence}`);
+  if (entry.integrity === undefined) problems.push("no integrity");
+  if (entry.deprecated !== undefined) problems.push(`deprecated: ${entry.deprecated}`);
   if (entry.hasInstallScript === true && !allowedInstallScripts.has(name)) {
-    faults.push("runs a script when it is installed");
+    problems.push("runs a script when it is installed");
   }
-  return faults;
+  return problems;
 }
 
 /** All production packages, sorted by name. */
@@ -112,7 +112,7 @@ export function productionPackages(
         version: entry.version ?? "",
         licence: entry.license ?? "none",
         isDirect: direct.has(name) && path === `node_modules/${name}`,
-        faults: faultsOf(name, entry),
+        problems: faultsOf(name, entry),
       };
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -120,13 +120,13 @@ export function productionPackages(
 
 function main(): void {
   const packages = productionPackages();
-  for (const { name, version, licence, isDirect, faults } of packages) {
-    const marks = [isDirect ? "direct" : "", ...faults].filter((mark) => mark !== "").join(", ");
+  for (const { name, version, licence, isDirect, problems } of packages) {
+    const marks = [isDirect ? "direct" : "", ...problems].filter((mark) => mark !== "").join(", ");
     console.log(
       `${name.padEnd(40)} ${version.padEnd(12)} ${licence.padEnd(14)} ${marks}`.trimEnd(),
     );
   }
-  const faulty = packages.filter(({ faults }) => faults.length > 0).length;
+  const faulty = packages.filter(({ problems }) => problems.length > 0).length;
   console.log(`${packages.length} packages, ${faulty} with a fault`);
   if (faulty > 0) process.exitCode = 1;
 }

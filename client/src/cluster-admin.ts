@@ -255,6 +255,8 @@ export class ClusterAdmin {
    *
    * @param options.everyMs The sampling interval: 5,000 (the default), 120,000 or 1,800,000.
    * @param options.sinceMs Returns only samples after this time, in milliseconds since 1970.
+   * @example
+   * console.log(await client.admin.history({ everyMs: 120_000 }));
    */
   async history(
     options: CallOptions & { readonly everyMs?: number; readonly sinceMs?: number } = {},
@@ -270,6 +272,9 @@ export class ClusterAdmin {
   /**
    * Returns each member's clock, certificates, encryption keys and audit log status. Members that
    * didn't respond are listed in `silent`. Needs the `admin` verb.
+   *
+   * @example
+   * console.log(await client.admin.security());
    */
   async security(options: CallOptions = {}): Promise<ClusterSecurity> {
     const call = { kind: "read", method: "GET", path: "/v1/cluster/security" } as const;

@@ -172,6 +172,12 @@ async () => {
 console.log(await client.admin.accessRules({ verb: "write", key: "app/color" }));
 },
 async () => {
+console.log(await client.admin.history({ everyMs: 120_000 }));
+},
+async () => {
+console.log(await client.admin.security());
+},
+async () => {
 await using lease = await client.lease({ ttlMs: 10_000 });
 if (lease.remainingMs() > 1000) console.log("safe for another second");
 },

@@ -26,7 +26,7 @@ function beginHash({ hash }: AuditPosition): Hash {
 }
 
 export class AuditChain {
-  readonly faults: string[] = [];
+  readonly problems: string[] = [];
   /** Recorded requests, including rejected ones. */
   entries = 0;
   /** Entries that the node dropped because its buffer was full. */
@@ -137,8 +137,8 @@ export class AuditChain {
     this.#goOn(start);
   }
 
-  #begin(fault: string, position: AuditPosition): void {
-    this.#report(fault);
+  #begin(problem: string, position: AuditPosition): void {
+    this.#report(problem);
     this.#goOn(position);
   }
 
@@ -149,6 +149,6 @@ export class AuditChain {
   }
 
   #report(what: string): void {
-    this.faults.push(`${this.#file}:${this.#lineOfFile}: ${what}`);
+    this.problems.push(`${this.#file}:${this.#lineOfFile}: ${what}`);
   }
 }

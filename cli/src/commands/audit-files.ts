@@ -83,18 +83,18 @@ export async function verifyAuditLog(
 ): Promise<void> {
   assertNamed("the file", path);
   const chain = path === "-" ? await checkInput(session) : await checkAuditFiles(path);
-  const { faults, entries, lost, deleted, unsealed, end } = chain;
+  const { problems, entries, lost, deleted, unsealed, end } = chain;
   const notes = [
     ...(lost === 0 ? [] : [`${lost} more were dropped because the buffer was full`]),
     ...(deleted === 0 ? [] : [`${deleted} lines before them are in files that are deleted`]),
     ...(unsealed === 0 ? [] : [`${unsealed} lines have no seal here and can't be checked`]),
   ];
   const summary = [`${entries} entries, up to ${end.hash}`, ...notes].join("\n  ");
-  const isWhole = faults.length === 0;
-  const document = { isWhole, entries, lost, deleted, unsealed, ...end, faults };
+  const isWhole = problems.length === 0;
+  const document = { isWhole, entries, lost, deleted, unsealed, ...end, problems };
   await session.print(document, isWhole ? `the log is whole: ${summary}` : summary);
   if (isWhole) return;
-  const more = faults.length > SHOWN_MAX ? [`and ${faults.length - SHOWN_MAX} more`] : [];
-  const shown = [...faults.slice(0, SHOWN_MAX), ...more].join("\n  ");
+  const more = problems.length > SHOWN_MAX ? [`and ${problems.length - SHOWN_MAX} more`] : [];
+  const shown = [...problems.slice(0, SHOWN_MAX), ...more].join("\n  ");
   throw new CommandFailedError(`the log isn't as it was written:\n  ${shown}`, exitCodes.error);
 }

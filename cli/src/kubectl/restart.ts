@@ -66,13 +66,13 @@ async function restart(
   }
   if (waitMs === 0) return await session.print({ restarted: 0 }, "the operator restarts the pods");
   const deadlineMs = performance.now() + waitMs;
-  let told = -1;
+  let reported = -1;
   for (;;) {
     const roll = await look(kubectl, name);
-    if (roll !== null && roll.restarted !== told && !session.wantsDocuments) {
+    if (roll !== null && roll.restarted !== reported && !session.wantsDocuments) {
       await session.note(`${roll.restarted} of ${roll.pods} pods are new`);
     }
-    told = roll?.restarted ?? told;
+    reported = roll?.restarted ?? reported;
     if (roll?.isDone === true) {
       return await session.print({ restarted: roll.pods }, `restarted ${roll.pods} pods`);
     }

@@ -66,7 +66,7 @@ export class Progress {
     this.#keys += keys;
     const nowMs = performance.now();
     if (!this.isDrawn) {
-      if (Math.floor(this.#keys / KEYS_PER_LINE) > before) await this.#tell();
+      if (Math.floor(this.#keys / KEYS_PER_LINE) > before) await this.#report();
     } else if (nowMs - this.#drawnMs >= REDRAW_MS) {
       this.#drawnMs = nowMs;
       const amount = { keys: this.#keys, share, elapsedMs: nowMs - this.#startedMs };
@@ -77,14 +77,14 @@ export class Progress {
   /** The total, which stays. */
   async end(): Promise<void> {
     if (this.isDrawn) await this.#draw("");
-    await this.#tell();
+    await this.#report();
   }
 
   #draw(text: string): Promise<void> {
     return write(this.#session.streams.stderr, `\r\u001b[K${text}`);
   }
 
-  async #tell(): Promise<void> {
+  async #report(): Promise<void> {
     const { wantsDocuments } = this.#session;
     const text = `${this.#verb} ${this.#keys} keys`;
     await this.#session.note(wantsDocuments ? JSON.stringify({ keys: this.#keys }) : text);

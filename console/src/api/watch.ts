@@ -93,11 +93,11 @@ export async function* watch(
   for (let failures = 0; !signal.aborted; failures += 1) {
     try {
       const from = next === null ? "" : `&revision=${next}`;
-      for await (const told of connect(`/v1/watch?${range}${from}`, signal)) {
+      for await (const delivered of connect(`/v1/watch?${range}${from}`, signal)) {
         if (next === null || failures > 0) onConnection?.(true);
         failures = 0;
-        next = told.revision + 1;
-        yield told;
+        next = delivered.revision + 1;
+        yield delivered;
       }
     } catch (error) {
       if (signal.aborted) return;

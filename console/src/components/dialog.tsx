@@ -29,19 +29,19 @@ export function Dialog(props: DialogProps): JSX.Element {
   const { title, children, confirm, isDangerous = false, isReady = true, onClose } = props;
   const place = useRef<HTMLDialogElement>(null);
   const titleId = useId();
-  const fault = useSignal<string | null>(null);
+  const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
   useEffect(() => place.current?.showModal(), []);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (isBusy.value || !isReady) return;
     isBusy.value = true;
-    fault.value = null;
+    problem.value = null;
     try {
       await props.onConfirm?.(() => place.current?.open === true);
       place.current?.close();
     } catch (error) {
-      fault.value = messageOf(error);
+      problem.value = messageOf(error);
     } finally {
       isBusy.value = false;
     }
@@ -52,7 +52,7 @@ export function Dialog(props: DialogProps): JSX.Element {
         <h2 id={titleId}>{title}</h2>
         <div class="about">{children}</div>
         <p class="bad" role="alert">
-          {fault}
+          {problem}
         </p>
         <p class="act">
           <button type="button" class="btn" onClick={() => place.current?.close()}>

@@ -7,6 +7,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { fetchJson } from "../api/request.ts";
 import { navigate, urlOf } from "../route.ts";
 import { offeredPages } from "./pages.ts";
+import { isShortcut } from "./shortcuts.ts";
 
 const isOpen: Signal<boolean> = signal(false);
 
@@ -14,7 +15,7 @@ export function openGoTo(): void {
   isOpen.value = true;
 }
 
-interface Place {
+interface Destination {
   readonly name: string;
   readonly kind: string;
   readonly url: string;
@@ -24,14 +25,14 @@ const KEYS_MAX = 8;
 /** Typing goes on meanwhile. */
 const REST_MS = 150;
 
-function pagesLike(text: string): readonly Place[] {
+function pagesLike(text: string): readonly Destination[] {
   const wanted = text.toLowerCase();
   return offeredPages()
     .filter(({ title }) => title.toLowerCase().startsWith(wanted))
     .map(({ name, title }) => ({ name: title, kind: "Page", url: urlOf(name) }));
 }
 
-async function keysLike(text: string, signal: AbortSignal): Promise<readonly Place[]> {
+async function keysLike(text: string, signal: AbortSignal): Promise<readonly Destination[]> {
   const hasData = offeredPages().some(({ name }) => name === "data");
   if (text === "" || !hasData) return [];
   const query = new URLSearchParams({ prefix: text, limit: String(KEYS_MAX), keysOnly: "true" });
@@ -42,8 +43,8 @@ async function keysLike(text: string, signal: AbortSignal): Promise<readonly Pla
 }
 
 /** Pages at once, keys a moment later. */
-function usePlaces(text: string): readonly Place[] {
-  const keys = useSignal<readonly Place[]>([]);
+function useDestinations(text: string): readonly Destination[] {
+  const keys = useSignal<readonly Destination[]>([]);
   useEffect(() => {
     const left = new AbortController();
     const timer = setTimeout(() => {
@@ -66,27 +67,28 @@ function usePlaces(text: string): readonly Place[] {
 }
 
 function Box(): JSX.Element {
-  const place = useRef<HTMLDialogElement>(null);
+  const destination = useRef<HTMLDialogElement>(null);
   const text = useSignal("");
   const chosen = useSignal(0);
-  const places = usePlaces(text.value);
-  const at = Math.min(chosen.value, places.length - 1);
-  useEffect(() => place.current?.showModal(), []);
-  const go = (to: Place | undefined): void => {
+  const destinations = useDestinations(text.value);
+  const at = Math.min(chosen.value, destinations.length - 1);
+  useEffect(() => destination.current?.showModal(), []);
+  const go = (to: Destination | undefined): void => {
     if (to === undefined) return;
-    place.current?.close();
+    destination.current?.close();
     navigate(to.url);
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = event.key === "ArrowDown" ? 1 : event.key === "ArrowUp" ? -1 : 0;
-    if (event.key === "Enter") go(places[at]);
-    else if (step !== 0) chosen.value = (at + step + places.length) % Math.max(1, places.length);
+    if (event.key === "Enter") go(destinations[at]);
+    else if (step !== 0)
+      chosen.value = (at + step + destinations.length) % Math.max(1, destinations.length);
     else return;
     event.preventDefault();
   };
   return (
     <dialog
-      ref={place}
+      ref={destination}
       class="dialog go-to"
       aria-label="Go to"
       onClose={() => {
@@ -97,7 +99,7 @@ function Box(): JSX.Element {
         type="text"
         role="combobox"
         aria-label="Page or key"
-        aria-expanded={places.length > 0}
+        aria-expanded={destinations.length > 0}
         aria-controls="places"
         aria-activedescendant={at < 0 ? undefined : `place-${at}`}
         placeholder="Go to page or key"
@@ -111,7 +113,7 @@ function Box(): JSX.Element {
         onKeyDown={onKeyDown}
       />
       <div id="places" role="listbox" aria-label="Places">
-        {places.map((one, index) => (
+        {destinations.map((one, index) => (
           <div
             key={one.url}
             id={`place-${index}`}
@@ -126,21 +128,6 @@ function Box(): JSX.Element {
         ))}
       </div>
     </dialog>
-  );
-}
-
-function isWriting(target: EventTarget | null): boolean {
-  return (
-    target instanceof HTMLElement &&
-    (target.isContentEditable || target.closest("input, textarea, select, .editor") !== null)
-  );
-}
-
-/** Letters are shortcuts unless the user is typing in a field. */
-export function isShortcut(event: KeyboardEvent, key: string): boolean {
-  return (
-    event.key.toLowerCase() === key &&
-    !(event.ctrlKey || event.metaKey || event.altKey || isWriting(event.target))
   );
 }
 

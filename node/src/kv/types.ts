@@ -32,7 +32,7 @@ export interface KvRecord extends RecordMetadata {
   readonly value: Uint8Array;
 }
 
-/** A record whose value is so large that it is stored in a separate row (key-space.ts). */
+/** A record whose value is so large that it is stored in a separate row (engine-layout.ts). */
 export interface DetachedRecord extends RecordMetadata {
   readonly value: null;
   readonly valueBytes: number;

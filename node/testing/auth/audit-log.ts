@@ -28,7 +28,7 @@ export interface TestAudit extends Disposable {
   text(): string;
   files(): readonly string[];
   /** What `kv audit verify` finds wrong, without the path. */
-  faults(): Promise<readonly string[]>;
+  problems(): Promise<readonly string[]>;
 }
 
 export function makeAudit(): TestAudit {
@@ -61,8 +61,8 @@ export function makeAudit(): TestAudit {
     },
     text: () => readFileSync(path, "utf8"),
     files: () => readdirSync(directory).sort(),
-    faults: async () =>
-      (await checkAuditFiles(path)).faults.map((problem) =>
+    problems: async () =>
+      (await checkAuditFiles(path)).problems.map((problem) =>
         problem.replaceAll(`${directory}/`, ""),
       ),
     [Symbol.dispose]: () => rmSync(directory, { recursive: true, force: true }),

@@ -81,7 +81,7 @@ export function changesStatefulSet(action: Action): boolean {
   );
 }
 
-/** The same action, whoever planned it: what was done in this pass is not done twice. */
+/** The same action, whichever step planned it: what was done in this pass is not done twice. */
 export function actionKey(action: Action): string {
   return JSON.stringify(action);
 }

@@ -11,7 +11,7 @@ test("no production dependency is deprecated, without integrity or under another
   const packages = productionPackages();
   assert.ok(packages.length > 50, `${packages.length} packages`);
   assert.deepEqual(
-    packages.filter(({ faults }) => faults.length > 0),
+    packages.filter(({ problems }) => problems.length > 0),
     [],
   );
 });
@@ -19,7 +19,7 @@ test("no production dependency is deprecated, without integrity or under another
 test("each kind of fault is found", () => {
   const good = { version: "1.0.0", license: "MIT", integrity: "sha512-x" };
   const faultsOf = (entry: object): readonly string[] | undefined =>
-    productionPackages({ packages: { "node_modules/a": { ...good, ...entry } } })[0]?.faults;
+    productionPackages({ packages: { "node_modules/a": { ...good, ...entry } } })[0]?.problems;
   assert.deepEqual(faultsOf({}), []);
   assert.deepEqual(faultsOf({ license: "AGPL-3.0" }), ["licence AGPL-3.0"]);
   assert.deepEqual(faultsOf({ license: "(MIT AND Apache-2.0)" }), []);

@@ -7,31 +7,31 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
-import { isShortcut } from "../../shell/go-to.tsx";
+import { isShortcut } from "../../shell/shortcuts.ts";
 import type { ByteString } from "./byte-string.ts";
 import { DirectoryPane } from "./directory-pane.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyPane } from "./key-pane.tsx";
 import { useLevel } from "./level.ts";
-import { currentPlace, linkTo, mayWriteBelow } from "./links.ts";
+import { currentView, linkTo, mayWriteBelow } from "./links.ts";
 import { NewKeyDialog } from "./new-key-dialog.tsx";
-import type { Place } from "./place.ts";
 import { PrefixTree } from "./prefix-tree.tsx";
+import type { BrowserView } from "./view.ts";
 
-function paneOf({ key, showsTree }: Place): string {
+function paneOf({ key, showsTree }: BrowserView): string {
   if (showsTree === true) return "tree";
   return key === null ? "keys" : "key";
 }
 
 /** The past looks like the present, so it's marked, with the way back. */
-function PastBanner({ place, at }: { place: Place; at: number }): JSX.Element {
+function PastBanner({ view, at }: { view: BrowserView; at: number }): JSX.Element {
   return (
     <p class="past" role="status">
       <Icon name="clock" />
       <span>
         This is revision <b>{formatCount(at)}</b>, not now.
       </span>
-      <a href={linkTo({ ...place, at: null })}>Back to now</a>
+      <a href={linkTo({ ...view, at: null })}>Back to now</a>
     </p>
   );
 }
@@ -58,8 +58,8 @@ function NewKeyButton({ prefix }: { prefix: ByteString }): JSX.Element {
 }
 
 export function DataPage(): JSX.Element | null {
-  const place = currentPlace();
-  const { prefix, key, at } = place;
+  const view = currentView();
+  const { prefix, key, at } = view;
   const [round, setRound] = useState(0);
   const level = useLevel({ begin: prefix, at }, round);
   const filter = useSignal("");
@@ -69,23 +69,23 @@ export function DataPage(): JSX.Element | null {
   if (level === null) return null;
   return (
     <>
-      {at === null ? null : <PastBanner place={place} at={at} />}
+      {at === null ? null : <PastBanner view={view} at={at} />}
       {/* A phone hides the pane that has the heading. */}
       {key === null ? <h1 class="sr phone-only">Data</h1> : null}
-      <div class={`data shows-${paneOf(place)}${at === null ? "" : " in-past"}`}>
-        <PrefixTree place={place} />
+      <div class={`data shows-${paneOf(view)}${at === null ? "" : " in-past"}`}>
+        <PrefixTree view={view} />
         <KeyList
           key={prefix}
-          place={place}
+          view={view}
           level={level}
           filter={filter}
           onRefresh={() => setRound(round + 1)}
           actions={at === null && mayWriteBelow(prefix) ? <NewKeyButton prefix={prefix} /> : null}
         />
         {key === null ? (
-          <DirectoryPane key={`${at} ${prefix}`} place={place} />
+          <DirectoryPane key={`${at} ${prefix}`} view={view} />
         ) : (
-          <KeyPane key={`${at} ${key}`} place={place} level={level} />
+          <KeyPane key={`${at} ${key}`} view={view} level={level} />
         )}
       </div>
     </>

@@ -11,8 +11,8 @@ import { download } from "./download.ts";
 import { decodeFile, parseLines, toBatches, toLine } from "./json-lines.ts";
 import { goTo, mayWriteBelow } from "./links.ts";
 import { listAll } from "./list-all.ts";
-import type { Place } from "./place.ts";
 import { PrefixChanges } from "./prefix-changes.tsx";
+import type { BrowserView } from "./view.ts";
 
 /** A tab holds all of it at once; the kv command holds a page. */
 const TRANSFER_CHARS_MAX = 64 * 1_024 * 1_024;
@@ -62,18 +62,18 @@ async function importAll(
 
 function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
   const operations = useSignal<readonly BatchOperation[] | null>(null);
-  const fault = useSignal<string | null>(null);
+  const problem = useSignal<string | null>(null);
   const done = useSignal(0);
   const choose = (file: File | undefined): void => {
     operations.value = null;
-    fault.value = null;
+    problem.value = null;
     if (file === undefined) return;
     readFile(file).then(
       (found) => {
         operations.value = found;
       },
       (error: unknown) => {
-        fault.value = messageOf(error);
+        problem.value = messageOf(error);
       },
     );
   };
@@ -103,7 +103,7 @@ function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
         onChange={({ currentTarget }) => choose(currentTarget.files?.[0])}
       />
       <p class="bad" role="alert">
-        {fault}
+        {problem}
       </p>
       {deletions === 0 ? null : (
         <p class="warn">Keys that the file deletes: {formatCount(deletions)}.</p>
@@ -117,14 +117,14 @@ function ImportDialog({ onClose }: { onClose: () => void }): JSX.Element {
   );
 }
 
-function Past({ place }: { place: Place }): JSX.Element {
+function Past({ view }: { view: BrowserView }): JSX.Element {
   const revision = useSignal("");
   return (
     <form
       class="past-form"
       onSubmit={(event) => {
         event.preventDefault();
-        goTo({ ...place, at: Number(revision.value) });
+        goTo({ ...view, at: Number(revision.value) });
       }}
     >
       <label for="as-of">As of revision</label>
@@ -146,18 +146,18 @@ function Past({ place }: { place: Place }): JSX.Element {
   );
 }
 
-export function DirectoryPane({ place }: { place: Place }): JSX.Element {
-  const { prefix, at } = place;
+export function DirectoryPane({ view }: { view: BrowserView }): JSX.Element {
+  const { prefix, at } = view;
   const isExporting = useSignal(false);
   const isImporting = useSignal(false);
-  const fault = useSignal<string | null>(null);
+  const problem = useSignal<string | null>(null);
   const save = async (): Promise<void> => {
     isExporting.value = true;
-    fault.value = null;
+    problem.value = null;
     try {
       await exportKeys(prefix, at);
     } catch (error) {
-      fault.value = messageOf(error);
+      problem.value = messageOf(error);
     } finally {
       isExporting.value = false;
     }
@@ -168,7 +168,7 @@ export function DirectoryPane({ place }: { place: Place }): JSX.Element {
         <h1 class="cut">{prefix === "" ? "All keys" : showBytes(prefix)}</h1>
       </div>
       <p class="note">Choose a key to see its value and its history.</p>
-      <Past place={place} />
+      <Past view={view} />
       <p class="act">
         <button type="button" class="btn" disabled={isExporting.value} onClick={() => void save()}>
           {isExporting.value ? "Exporting…" : "Export"}
@@ -186,7 +186,7 @@ export function DirectoryPane({ place }: { place: Place }): JSX.Element {
         ) : null}
       </p>
       <p class="bad" role="alert">
-        {fault}
+        {problem}
       </p>
       {at === null ? null : <PrefixChanges prefix={prefix} at={at} />}
       {isImporting.value ? (

@@ -8,26 +8,26 @@ import { type Column, DataTable } from "../../components/data-table.tsx";
 import { formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
 import { LongName } from "../../components/long-name.tsx";
-import { isShortcut } from "../../shell/go-to.tsx";
+import { isShortcut } from "../../shell/shortcuts.ts";
 import { type ByteString, fromText, showBytes } from "./byte-string.ts";
 import { type Level, useLevel } from "./level.ts";
 import type { LevelRow } from "./level-rows.ts";
 import { goTo, linkTo } from "./links.ts";
-import type { Place } from "./place.ts";
 import { summarize } from "./value/value-format.ts";
+import type { BrowserView } from "./view.ts";
 
 /** Rows that are shown as gray bars while the next page is on its way. */
 const WAITING_ROWS = 4;
 /** The next page is asked for when so few rows are left below. */
 const ROWS_AHEAD = 60;
 
-function placeOfRow(place: Place, row: LevelRow): Place {
+function placeOfRow(view: BrowserView, row: LevelRow): BrowserView {
   return row.type === "directory"
-    ? { prefix: row.id, key: null, at: place.at }
-    : { ...place, key: row.id, showsTree: false };
+    ? { prefix: row.id, key: null, at: view.at }
+    : { ...view, key: row.id, showsTree: false };
 }
 
-function columnsOf(place: Place): readonly Column<LevelRow>[] {
+function columnsOf(view: BrowserView): readonly Column<LevelRow>[] {
   return [
     {
       name: "key",
@@ -35,11 +35,11 @@ function columnsOf(place: Place): readonly Column<LevelRow>[] {
       class: "w-key",
       render: (row) => (
         <a
-          href={linkTo(placeOfRow(place, row))}
+          href={linkTo(placeOfRow(view, row))}
           title={showBytes(row.id)}
-          aria-current={row.id === place.key ? "true" : undefined}
+          aria-current={row.id === view.key ? "true" : undefined}
         >
-          <LongName text={showBytes(row.id.slice(place.prefix.length)) || "(the prefix itself)"} />
+          <LongName text={showBytes(row.id.slice(view.prefix.length)) || "(the prefix itself)"} />
         </a>
       ),
     },
@@ -59,31 +59,31 @@ function columnsOf(place: Place): readonly Column<LevelRow>[] {
 
 /** What is typed narrows a small directory anywhere in its names, a large one by how they begin. */
 function useFound(
-  place: Place,
+  view: BrowserView,
   level: Level,
   filter: string,
 ): readonly [Level, readonly LevelRow[]] {
   const { isComplete, rows } = level.state.value;
-  const begins = filter === "" || isComplete ? null : `${place.prefix}${fromText(filter)}`;
-  const found = useLevel(begins === null ? null : { begin: begins, at: place.at });
+  const begins = filter === "" || isComplete ? null : `${view.prefix}${fromText(filter)}`;
+  const found = useLevel(begins === null ? null : { begin: begins, at: view.at });
   if (found !== null) return [found, found.state.value.rows];
   if (filter === "") return [level, rows];
   const wanted = filter.toLowerCase();
-  const { length } = place.prefix;
+  const { length } = view.prefix;
   const matching = rows.filter(({ id }) =>
     showBytes(id.slice(length)).toLowerCase().includes(wanted),
   );
   return [level, matching];
 }
 
-function emptySentence({ prefix, at }: Place, filter: string): string {
+function emptySentence({ prefix, at }: BrowserView, filter: string): string {
   const where = prefix === "" ? "the store" : showBytes(prefix);
   if (filter !== "") return `No name in ${where} contains “${filter}”.`;
   return at === null ? `There are no keys in ${where}.` : `${where} had no keys at revision ${at}.`;
 }
 
 export interface KeyListProps {
-  readonly place: Place;
+  readonly view: BrowserView;
   readonly level: Level;
   readonly filter: Signal<string>;
   /** Reads everything again. */
@@ -91,23 +91,23 @@ export interface KeyListProps {
   readonly actions: JSX.Element | null;
 }
 
-export function KeyList({ place, level, filter, onRefresh, actions }: KeyListProps): JSX.Element {
-  const [shown, rows] = useFound(place, level, filter.value);
+export function KeyList({ view, level, filter, onRefresh, actions }: KeyListProps): JSX.Element {
+  const [shown, rows] = useFound(view, level, filter.value);
   const { isComplete, error, isLive, revision } = shown.state.value;
-  const cursor = useSignal<ByteString | null>(place.key);
+  const cursor = useSignal<ByteString | null>(view.key);
   useEffect(() => {
-    if (place.key !== null) cursor.value = place.key;
-  }, [cursor, place.key]);
+    if (view.key !== null) cursor.value = view.key;
+  }, [cursor, view.key]);
   const selected = rows.findIndex(({ id }) => id === cursor.value);
   const select = (index: number): void => {
     const row = rows[index];
     if (row === undefined) return;
     cursor.value = row.id;
-    if (row.type === "key") goTo(placeOfRow(place, row), { replace: place.key !== null });
+    if (row.type === "key") goTo(placeOfRow(view, row), { replace: view.key !== null });
   };
   const open = (index: number): void => {
     const row = rows[index];
-    if (row !== undefined) goTo(placeOfRow(place, row));
+    if (row !== undefined) goTo(placeOfRow(view, row));
   };
   const { length } = rows;
   const onRange = useCallback(
@@ -116,13 +116,13 @@ export function KeyList({ place, level, filter, onRefresh, actions }: KeyListPro
     },
     [shown, length],
   );
-  const where = place.prefix === "" ? "all keys" : showBytes(place.prefix);
+  const where = view.prefix === "" ? "all keys" : showBytes(view.prefix);
   return (
     <section class="pane keys" aria-label={`Keys in ${where}`}>
       <div class="pane-head">
         <a
           class="btn icon quiet phone-only"
-          href={linkTo({ ...place, key: null, showsTree: true })}
+          href={linkTo({ ...view, key: null, showsTree: true })}
           aria-label="Choose a prefix"
         >
           <Icon name="data" />
@@ -139,11 +139,11 @@ export function KeyList({ place, level, filter, onRefresh, actions }: KeyListPro
         </p>
       )}
       {length === 0 && isComplete ? (
-        <p class="empty">{emptySentence(place, filter.value)}</p>
+        <p class="empty">{emptySentence(view, filter.value)}</p>
       ) : (
         <DataTable
           label="Keys"
-          columns={columnsOf(place)}
+          columns={columnsOf(view)}
           count={length + (isComplete || error !== null ? 0 : WAITING_ROWS)}
           rowAt={(index) => rows[index]}
           keyOf={({ id }) => id}

@@ -8,18 +8,18 @@ import { formatBytes, formatCount } from "../../components/formats.ts";
 import { Icon } from "../../components/icon.tsx";
 import { Skeleton } from "../../components/lazy.tsx";
 import { LongName } from "../../components/long-name.tsx";
-import { isShortcut } from "../../shell/go-to.tsx";
+import { isShortcut } from "../../shell/shortcuts.ts";
 import { type ByteString, showBytes, toBytes, toText } from "./byte-string.ts";
 import { download } from "./download.ts";
 import { isCompacted } from "./history.ts";
 import type { Level } from "./level.ts";
 import { linkTo, mayWrite } from "./links.ts";
-import { directoryOf, type Place } from "./place.ts";
 import { changedMeanwhile, deleteKey, readKey, type StoredValue, writeKey } from "./stored-key.ts";
 import { TimeTravel } from "./time-travel.tsx";
 import { toDraft } from "./value/draft-text.ts";
 import { drafts, EditValue } from "./value/edit-value.tsx";
 import { ValueView } from "./value/value-view.tsx";
+import { type BrowserView, directoryOf } from "./view.ts";
 
 export type Read =
   | { readonly type: "reading" }
@@ -149,14 +149,20 @@ function Actions({ name, stored, onEdit, onDelete }: ActionsProps): JSX.Element 
   );
 }
 
-function Head({ place, children }: { place: Place; children: JSX.Element | null }): JSX.Element {
-  const key = place.key ?? "";
+function Head({
+  view,
+  children,
+}: {
+  view: BrowserView;
+  children: JSX.Element | null;
+}): JSX.Element {
+  const key = view.key ?? "";
   const directory = directoryOf(key);
   return (
     <div class="pane-head">
       <a
         class="btn icon quiet phone-only"
-        href={linkTo({ ...place, key: null })}
+        href={linkTo({ ...view, key: null })}
         aria-label="Back to the keys"
       >
         <Icon name="back" />
@@ -171,7 +177,7 @@ function Head({ place, children }: { place: Place; children: JSX.Element | null 
 }
 
 interface AbsentProps {
-  readonly place: Place;
+  readonly view: BrowserView;
   /** What this page has seen of it before; null: nothing. */
   readonly last: StoredValue | null;
   readonly existedAt: number | null;
@@ -195,16 +201,16 @@ async function restoreLast(
 }
 
 /** A key that is gone can be brought back if it was seen here. */
-function Absent({ place, last, existedAt, onChanged }: AbsentProps): JSX.Element {
-  const [fault, setFault] = useState<string | null>(null);
-  const key = place.key ?? "";
-  if (place.at !== null) {
-    return <p class="note">This key didn't exist at revision {formatCount(place.at)}.</p>;
+function Absent({ view, last, existedAt, onChanged }: AbsentProps): JSX.Element {
+  const [problem, setProblem] = useState<string | null>(null);
+  const key = view.key ?? "";
+  if (view.at !== null) {
+    return <p class="note">This key didn't exist at revision {formatCount(view.at)}.</p>;
   }
   if (last === null) return <p class="note">This key doesn't exist.</p>;
   const undo = (): void => {
     restoreLast(key, last, existedAt).then(onChanged, (error: unknown) =>
-      setFault(messageOf(error)),
+      setProblem(messageOf(error)),
     );
   };
   return (
@@ -215,7 +221,7 @@ function Absent({ place, last, existedAt, onChanged }: AbsentProps): JSX.Element
           Undo
         </button>
       ) : null}
-      {fault === null ? null : <p class="bad">{fault}</p>}
+      {problem === null ? null : <p class="bad">{problem}</p>}
     </div>
   );
 }
@@ -252,17 +258,17 @@ function DeleteDialog({
 }
 
 interface StoredProps {
-  readonly place: Place;
+  readonly view: BrowserView;
   readonly stored: StoredValue;
   readonly onEdit: () => void;
   readonly onChanged: () => void;
 }
 
-function Stored({ place, stored, onEdit, onChanged }: StoredProps): JSX.Element {
-  const key = place.key ?? "";
+function Stored({ view, stored, onEdit, onChanged }: StoredProps): JSX.Element {
+  const key = view.key ?? "";
   /** As it was when the question was asked: a later change must not be deleted unseen. */
   const [toDelete, setToDelete] = useState<StoredValue | null>(null);
-  const isOpen = place.at === null && mayWrite(key);
+  const isOpen = view.at === null && mayWrite(key);
   const isText = useMemo(() => toDraft(stored.value) !== null, [stored]);
   const canEdit = isOpen && isText;
   useEffect(() => {
@@ -276,7 +282,7 @@ function Stored({ place, stored, onEdit, onChanged }: StoredProps): JSX.Element 
   });
   return (
     <>
-      <Head place={place}>
+      <Head view={view}>
         <Actions
           name={key}
           stored={stored}
@@ -286,7 +292,7 @@ function Stored({ place, stored, onEdit, onChanged }: StoredProps): JSX.Element 
       </Head>
       <Stats stored={stored} />
       <ValueView value={stored.value} />
-      <TimeTravel place={place} name={key} latest={stored} onChanged={onChanged} />
+      <TimeTravel view={view} name={key} latest={stored} onChanged={onChanged} />
       {toDelete === null ? null : (
         <DeleteDialog
           name={key}
@@ -300,17 +306,17 @@ function Stored({ place, stored, onEdit, onChanged }: StoredProps): JSX.Element 
 }
 
 /** The key of the place. Another key needs another pane: this one knows what it has seen before. */
-export function KeyPane({ place, level }: { place: Place; level: Level }): JSX.Element {
-  const key = place.key ?? "";
-  const { read, existedAt, refresh } = useKey(key, place.at, level);
+export function KeyPane({ view, level }: { view: BrowserView; level: Level }): JSX.Element {
+  const key = view.key ?? "";
+  const { read, existedAt, refresh } = useKey(key, view.at, level);
   const last = useRef<StoredValue | null>(null);
-  const isEditing = useSignal(place.at === null && drafts.has(key));
+  const isEditing = useSignal(view.at === null && drafts.has(key));
   const latest = read.type === "read" ? read.stored : null;
   if (latest !== null) last.current = latest;
   if (isEditing.value && read.type === "read") {
     return (
       <article class="pane key" aria-label={showBytes(key)}>
-        <Head place={place}>{null}</Head>
+        <Head view={view}>{null}</Head>
         <EditValue
           name={key}
           latest={latest}
@@ -324,7 +330,7 @@ export function KeyPane({ place, level }: { place: Place; level: Level }): JSX.E
   }
   return (
     <article class="pane key" aria-label={showBytes(key)}>
-      {latest === null ? <Head place={place}>{null}</Head> : null}
+      {latest === null ? <Head view={view}>{null}</Head> : null}
       {read.type === "reading" ? <Skeleton /> : null}
       {read.type === "failed" ? (
         <p class="bad" role="alert">
@@ -332,11 +338,11 @@ export function KeyPane({ place, level }: { place: Place; level: Level }): JSX.E
         </p>
       ) : null}
       {read.type === "read" && latest === null ? (
-        <Absent place={place} last={last.current} existedAt={existedAt} onChanged={refresh} />
+        <Absent view={view} last={last.current} existedAt={existedAt} onChanged={refresh} />
       ) : null}
       {latest === null ? null : (
         <Stored
-          place={place}
+          view={view}
           stored={latest}
           onEdit={() => {
             isEditing.value = true;

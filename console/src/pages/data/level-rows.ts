@@ -4,7 +4,7 @@
  */
 import type { ListItem, ListPage, WatchedChange } from "@kvcluster/protocol";
 import { type ByteString, fromJson } from "./byte-string.ts";
-import { DELIMITER } from "./place.ts";
+import { DELIMITER } from "./view.ts";
 
 export type LevelRow =
   /** Keys begin with `id`, which ends with the delimiter. */

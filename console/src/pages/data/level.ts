@@ -105,13 +105,13 @@ export class Level {
     const { signal } = this.#left;
     const range = `prefix=${inQuery(this.#options.begin)}`;
     try {
-      for await (const told of watch(range, { revision: revision + 1, signal })) {
-        const { changes } = told;
+      for await (const delivered of watch(range, { revision: revision + 1, signal })) {
+        const { changes } = delivered;
         if (changes.length === 0) continue;
         if (this.#gathered.length === 0) setTimeout(() => this.#apply(), GATHER_MS);
         this.#gathered.push(...changes);
         for (const change of changes) {
-          const existedAt = told.revision - (change.type === "delete" ? 1 : 0);
+          const existedAt = delivered.revision - (change.type === "delete" ? 1 : 0);
           this.#gatheredAt.set(fromJson(change), existedAt);
         }
         if (this.#gathered.length > GATHERED_MAX || this.#ahead.size > AHEAD_MAX) break;

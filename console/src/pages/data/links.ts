@@ -2,15 +2,15 @@
 import { navigate, route, urlOf } from "../../route.ts";
 import { session } from "../../session.ts";
 import { type ByteString, fromText } from "./byte-string.ts";
-import { type Place, queryOf, readPlace, rootsOf } from "./place.ts";
+import { type BrowserView, queryOf, readView, rootsOf } from "./view.ts";
 
-export function linkTo(place: Place): string {
-  return urlOf("data", queryOf(place));
+export function linkTo(view: BrowserView): string {
+  return urlOf("data", queryOf(view));
 }
 
 /** @param options `replace`: doesn't add an entry to the browser's history */
-export function goTo(place: Place, options: { readonly replace?: boolean } = {}): void {
-  navigate(linkTo(place), options);
+export function goTo(view: BrowserView, options: { readonly replace?: boolean } = {}): void {
+  navigate(linkTo(view), options);
 }
 
 function writable(): readonly ByteString[] {
@@ -36,6 +36,6 @@ export function roots(): readonly string[] {
   return session.value.type === "signedIn" ? rootsOf(session.value.access.grants) : [];
 }
 
-export function currentPlace(): Place {
-  return readPlace(route.value.query, roots()[0] ?? "");
+export function currentView(): BrowserView {
+  return readView(route.value.query, roots()[0] ?? "");
 }

@@ -5,8 +5,8 @@ import { useEffect, useRef } from "preact/hooks";
 import { Dialog } from "../../components/dialog.tsx";
 import { type ByteString, fromText, showBytes, toText } from "./byte-string.ts";
 import { goTo, mayWrite } from "./links.ts";
-import { directoryOf } from "./place.ts";
 import { writeKey } from "./stored-key.ts";
+import { directoryOf } from "./view.ts";
 
 export interface NewKeyDialogProps {
   readonly prefix: ByteString;

@@ -10,7 +10,7 @@ import { usePolled } from "../../api/polled.ts";
 import { Skeleton } from "../../components/lazy.tsx";
 import { type ByteString, fromJson, inQuery, showBytes } from "./byte-string.ts";
 import { linkTo, roots } from "./links.ts";
-import { type Place, parentOf } from "./place.ts";
+import { type BrowserView, parentOf } from "./view.ts";
 
 const REFRESH_MS = 15_000;
 const ROWS_MAX = 1_000;
@@ -18,12 +18,12 @@ const ROWS_MAX = 1_000;
 interface DirectoryProps {
   readonly prefix: ByteString;
   readonly depth: number;
-  readonly place: Place;
+  readonly view: BrowserView;
   readonly opened: Signal<ReadonlySet<ByteString>>;
 }
 
-function Directories({ prefix, depth, place, opened }: DirectoryProps): JSX.Element | null {
-  const revision = place.at === null ? "" : `&revision=${place.at}`;
+function Directories({ prefix, depth, view, opened }: DirectoryProps): JSX.Element | null {
+  const revision = view.at === null ? "" : `&revision=${view.at}`;
   const query = `prefix=${inQuery(prefix)}&delimiter=%2F&keysOnly=true&limit=${ROWS_MAX}`;
   const { value, error } = usePolled<ListPage>(`/v1/kv?${query}${revision}`, REFRESH_MS);
   if (value === null) return error === null ? <Skeleton /> : <p class="empty">{error.message}</p>;
@@ -32,18 +32,18 @@ function Directories({ prefix, depth, place, opened }: DirectoryProps): JSX.Elem
   return (
     <ul>
       {directories.map((directory) => (
-        <Directory key={directory} prefix={directory} depth={depth} place={place} opened={opened} />
+        <Directory key={directory} prefix={directory} depth={depth} view={view} opened={opened} />
       ))}
       {value.continue === undefined ? null : (
         <li class="more" style={{ "--depth": depth }}>
-          <a href={linkTo({ prefix, key: null, at: place.at })}>More in the list</a>
+          <a href={linkTo({ prefix, key: null, at: view.at })}>More in the list</a>
         </li>
       )}
     </ul>
   );
 }
 
-function Directory({ prefix, depth, place, opened }: DirectoryProps): JSX.Element {
+function Directory({ prefix, depth, view, opened }: DirectoryProps): JSX.Element {
   const isOpen = opened.value.has(prefix);
   const name = showBytes(prefix.slice(depth === 0 ? 0 : parentOf(prefix).length));
   const toggle = (): void => {
@@ -66,15 +66,15 @@ function Directory({ prefix, depth, place, opened }: DirectoryProps): JSX.Elemen
         </button>
         <a
           class="cut"
-          href={linkTo({ prefix, key: null, at: place.at })}
-          aria-current={prefix === place.prefix ? "true" : undefined}
+          href={linkTo({ prefix, key: null, at: view.at })}
+          aria-current={prefix === view.prefix ? "true" : undefined}
           title={showBytes(prefix)}
         >
           {name}
         </a>
       </div>
       {isOpen ? (
-        <Directories prefix={prefix} depth={depth + 1} place={place} opened={opened} />
+        <Directories prefix={prefix} depth={depth + 1} view={view} opened={opened} />
       ) : null}
     </li>
   );
@@ -85,9 +85,9 @@ function pathTo(prefix: ByteString): readonly ByteString[] {
   return prefix === "" ? [] : [...pathTo(parentOf(prefix)), prefix];
 }
 
-export function PrefixTree({ place }: { place: Place }): JSX.Element {
+export function PrefixTree({ view }: { view: BrowserView }): JSX.Element {
   const opened = useSignal<ReadonlySet<ByteString>>(new Set());
-  const { prefix } = place;
+  const { prefix } = view;
   useEffect(() => {
     opened.value = new Set([...opened.value, ...pathTo(prefix)]);
   }, [opened, prefix]);
@@ -97,17 +97,17 @@ export function PrefixTree({ place }: { place: Place }): JSX.Element {
       <div class="pane-head">
         <h2>Prefixes</h2>
         {root === "" ? (
-          <a class="end" href={linkTo({ prefix: "", key: null, at: place.at })}>
+          <a class="end" href={linkTo({ prefix: "", key: null, at: view.at })}>
             All keys
           </a>
         ) : null}
       </div>
       {root === "" ? (
-        <Directories prefix="" depth={0} place={place} opened={opened} />
+        <Directories prefix="" depth={0} view={view} opened={opened} />
       ) : (
         <ul>
           {roots().map((one) => (
-            <Directory key={one} prefix={one} depth={0} place={place} opened={opened} />
+            <Directory key={one} prefix={one} depth={0} view={view} opened={opened} />
           ))}
         </ul>
       )}

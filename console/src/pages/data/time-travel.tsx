@@ -7,23 +7,23 @@ import { formatCount } from "../../components/formats.ts";
 import { type ByteString, showBytes, showText } from "./byte-string.ts";
 import { useHistory } from "./history.ts";
 import { linkTo, mayWrite } from "./links.ts";
-import type { Place } from "./place.ts";
 import { changedMeanwhile, type StoredValue, writeKey } from "./stored-key.ts";
 import { DiffView } from "./value/diff-view.tsx";
 import { describeChange } from "./value/difference.ts";
+import type { BrowserView } from "./view.ts";
 
 interface SliderProps {
   readonly count: number;
   /** Places on the line, the oldest version first. */
   readonly from: number;
   readonly to: number;
-  readonly nameOf: (place: number) => string;
+  readonly nameOf: (view: number) => string;
   readonly onChange: (from: number, to: number) => void;
 }
 
 function Slider({ count, from, to, nameOf, onChange }: SliderProps): JSX.Element {
   const last = count - 1;
-  const left = (place: number): string => `calc(8px + (100% - 16px) * ${place / last})`;
+  const left = (view: number): string => `calc(8px + (100% - 16px) * ${view / last})`;
   const handle = (name: "from" | "to", value: number): JSX.Element => (
     <input
       class={name}
@@ -48,8 +48,8 @@ function Slider({ count, from, to, nameOf, onChange }: SliderProps): JSX.Element
     <div class="slider">
       <span class="track" />
       <span class="range" style={{ left: left(from), right: `calc(100% - ${left(to)})` }} />
-      {Array.from({ length: count }, (_, place) => (
-        <span key={nameOf(place)} class="tick" style={{ left: left(place) }} />
+      {Array.from({ length: count }, (_, view) => (
+        <span key={nameOf(view)} class="tick" style={{ left: left(view) }} />
       ))}
       {handle("from", from)}
       {handle("to", to)}
@@ -58,18 +58,13 @@ function Slider({ count, from, to, nameOf, onChange }: SliderProps): JSX.Element
 }
 
 export interface TimeTravelProps {
-  readonly place: Place;
+  readonly view: BrowserView;
   readonly name: ByteString;
   readonly latest: StoredValue;
   readonly onChanged: () => void;
 }
 
-export function TimeTravel({
-  place,
-  name,
-  latest,
-  onChanged,
-}: TimeTravelProps): JSX.Element | null {
+export function TimeTravel({ view, name, latest, onChanged }: TimeTravelProps): JSX.Element | null {
   const { versions, end } = useHistory(name, latest);
   const newest = versions.length - 1;
   const chosen = useSignal<readonly [number, number] | null>(null);
@@ -92,7 +87,7 @@ export function TimeTravel({
             {formatCount(before.modRevision)} → {formatCount(after.modRevision)}
           </span>
         )}
-        {before !== undefined && place.at === null && mayWrite(name) ? (
+        {before !== undefined && view.at === null && mayWrite(name) ? (
           <button
             type="button"
             class="link end"
@@ -121,7 +116,7 @@ export function TimeTravel({
             {versions.map(({ modRevision, value, version }, age) => (
               <li key={modRevision} class={age === toAge ? "to" : age === fromAge ? "from" : ""}>
                 <div class="at">
-                  <a href={linkTo({ ...place, at: modRevision })}>{formatCount(modRevision)}</a>
+                  <a href={linkTo({ ...view, at: modRevision })}>{formatCount(modRevision)}</a>
                   <span>version {formatCount(version)}</span>
                 </div>
                 {age < newest || end?.startsWith("Created") === true

@@ -19,7 +19,7 @@ test("a full file is followed by another one, and the oldest are deleted", async
     "audit.log.000002",
     "audit.log.head",
   ]);
-  assert.deepEqual(await audit.faults(), []);
+  assert.deepEqual(await audit.problems(), []);
   for (let i = 0; i < 4; i += 1) await audit.write(["a", "b"], small);
   assert.deepEqual(audit.files(), [
     "audit.log",
@@ -27,11 +27,11 @@ test("a full file is followed by another one, and the oldest are deleted", async
     "audit.log.000006",
     "audit.log.head",
   ]);
-  assert.deepEqual(await audit.faults(), []);
+  assert.deepEqual(await audit.problems(), []);
   assert.equal((await checkAuditFiles(audit.path)).deleted, 12);
   await audit.write(["a"], { ...small, filesMax: 9 });
   unlinkSync(`${audit.path}.000006`);
-  const [problem = ""] = await audit.faults();
+  const [problem = ""] = await audit.problems();
   assert.match(problem, /^audit\.log\.000007:1: the log goes on after line/);
 });
 
@@ -40,7 +40,7 @@ test("full files have their own names, however the path is written", async () =>
   const path = `${dirname(audit.path)}/./././././${basename(audit.path)}`;
   for (let i = 0; i < 4; i += 1) await audit.write(["a", "b"], { ...small, path, filesMax: 9 });
   assert.equal(audit.files().length, 5);
-  assert.deepEqual(await audit.faults(), []);
+  assert.deepEqual(await audit.problems(), []);
 });
 
 test("full files are in the order of their numbers", () => {
@@ -56,7 +56,7 @@ test("a log whose file was removed goes on, and shows the gap", async () => {
   log.record(actor, putOf("c"));
   await log.close();
   assert.deepEqual(audit.errors, []);
-  assert.deepEqual(await audit.faults(), [
+  assert.deepEqual(await audit.problems(), [
     "audit.log:1: the log goes on after line 6, but ended with line 3",
   ]);
 });
@@ -103,8 +103,8 @@ test("a log can be checked while it is written", async () => {
   }
   assert.deepEqual(found, texts);
   appendFileSync(audit.path, '{"audit":"request"');
-  const { faults, unsealed } = await checkAuditFiles(audit.path);
-  assert.deepEqual([faults, unsealed], [[], 1]);
+  const { problems, unsealed } = await checkAuditFiles(audit.path);
+  assert.deepEqual([problems, unsealed], [[], 1]);
 });
 
 test("lines for standard output are written in pieces that a pipe never cuts", () => {

@@ -32,13 +32,13 @@ test("an entry says who did what from where, and what came of it", async () => {
     revision: 7,
     outcome: "OK",
   });
-  assert.deepEqual(await audit.faults(), []);
+  assert.deepEqual(await audit.problems(), []);
 });
 
 test("changed, removed, added, moved and truncated lines are detected", async () => {
   using audit = makeAudit();
   for (const keys of [["a", "b", "c"], ["d"], ["e", "f"]]) await audit.write(keys);
-  assert.deepEqual(await audit.faults(), []);
+  assert.deepEqual(await audit.problems(), []);
   const whole = audit.text();
   const lines = whole.split("\n");
   const at = lines.findIndex((line) => line.includes('"b"'));
@@ -62,11 +62,11 @@ test("changed, removed, added, moved and truncated lines are detected", async ()
   ];
   for (const [text, problem] of damaged) {
     writeFileSync(audit.path, text);
-    const faults = await audit.faults();
-    assert.match(faults[0] ?? "", problem);
+    const problems = await audit.problems();
+    assert.match(problems[0] ?? "", problem);
   }
   writeFileSync(audit.path, whole.replace('"a"', '"x"').replace('"e"', '"x"'));
-  assert.equal((await audit.faults()).length, 2, "each problem is found");
+  assert.equal((await audit.problems()).length, 2, "each problem is found");
 });
 
 test("a node that was killed while it wrote goes on with the same chain", async () => {
@@ -78,7 +78,7 @@ test("a node that was killed while it wrote goes on with the same chain", async 
     rmSync(`${audit.path}.head`);
     writeFileSync(audit.path, whole + torn);
     await audit.write(["c"]);
-    assert.deepEqual(await audit.faults(), [], JSON.stringify(torn));
+    assert.deepEqual(await audit.problems(), [], JSON.stringify(torn));
     assert.ok(audit.text().startsWith(whole + torn), "nothing is removed");
   }
 });
@@ -87,7 +87,7 @@ test("a node that was killed before the first seal goes on, too", async () => {
   using audit = makeAudit();
   writeFileSync(audit.path, '{"audit":"sta');
   await audit.write(["a"]);
-  assert.deepEqual(await audit.faults(), []);
+  assert.deepEqual(await audit.problems(), []);
 });
 
 test("what was cut off while the node was down stays known", async () => {
@@ -98,7 +98,7 @@ test("what was cut off while the node was down stays known", async () => {
   truncateSync(audit.path, length);
   await audit.write(["d"]);
   assert.deepEqual(audit.errors, ["the end of the audit log is missing"]);
-  const [problem] = await audit.faults();
+  const [problem] = await audit.problems();
   assert.equal(problem, "audit.log:5: 3 lines before it were gone when the node started");
 });
 

@@ -4,7 +4,7 @@
  *
  *   event  version (1), type (1 put, 2 delete), previousRevision u64 (0: the key did not exist),
  *          then the raw key up to the end
- *   block  version (1), then for each event u32 length, its key as in key-space.ts, the event
+ *   block  version (1), then for each event u32 length, its key as in engine-layout.ts, the event
  *
  * A block holds consecutive events and has the key of the last one, so a seek to an event finds its
  * block. Block boundaries aren't replicated.

@@ -1,6 +1,6 @@
 /**
- * The history is split into segments by revision (kv/key-space.ts). This file decides when a new
- * segment starts, tracks their sizes, and finds the segments that a read or a compaction needs.
+ * The history is split into segments by revision (kv/engine-layout.ts). This file decides when a
+ * new segment starts, tracks their sizes, and finds the segments that a read or a compaction needs.
  *
  * A segment is deleted as a whole, without reading its rows, once none of them is visible. The
  * boundaries aren't replicated, so they may differ between members.

@@ -85,13 +85,13 @@ export function EditValue(props: EditValueProps): JSX.Element {
     drafts.delete(name);
     props.onClose();
   };
-  const fault = useSignal<string | null>(null);
+  const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
   const isConflict = base?.etag !== latest?.etag;
   const save = async (replaced: StoredValue | null): Promise<void> => {
     if (isBusy.value) return;
     isBusy.value = true;
-    fault.value = null;
+    problem.value = null;
     const saved = text.value;
     try {
       const isDone = await writeKey(name, toSave(saved), replaced);
@@ -99,7 +99,7 @@ export function EditValue(props: EditValueProps): JSX.Element {
       // What was typed meanwhile stays, beside what is stored now.
       if (isDone && text.value === saved) onClose();
     } catch (error) {
-      fault.value = messageOf(error);
+      problem.value = messageOf(error);
     } finally {
       isBusy.value = false;
     }
@@ -126,7 +126,7 @@ export function EditValue(props: EditValueProps): JSX.Element {
         }}
       />
       <p class="bad" role="alert">
-        {fault}
+        {problem}
       </p>
       {isConflict ? (
         <Conflict

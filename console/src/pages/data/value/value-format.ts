@@ -95,9 +95,9 @@ function toHex(value: ByteString): string {
   for (let at = 0; at < value.length; at += HEX_ROW_BYTES) {
     const row = value.slice(at, at + HEX_ROW_BYTES);
     const codes = [...row].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0"));
-    const place = at.toString(16).padStart(6, "0");
+    const view = at.toString(16).padStart(6, "0");
     const hex = codes.join(" ").padEnd(HEX_ROW_BYTES * 3);
-    rows.push(`${place}  ${hex} ${row.replace(/[^\x20-\x7e]/g, "·")}`);
+    rows.push(`${view}  ${hex} ${row.replace(/[^\x20-\x7e]/g, "·")}`);
   }
   return rows.join("\n");
 }

@@ -105,8 +105,8 @@ export function readyEvent(server: Server): "connection" | "secureConnection" {
 export function rejectCertificate(server: Server, socket: Socket): boolean {
   // Node sets it only if it has asked for a certificate.
   if (!(socket instanceof TLSSocket) || socket.authorizationError == null) return false;
-  const fault = describeCertificateError(String(socket.authorizationError));
-  const detail = `this node accepts no such client certificate: ${fault}`;
+  const problem = describeCertificateError(String(socket.authorizationError));
+  const detail = `this node accepts no such client certificate: ${problem}`;
   socket.on("error", () => undefined).resume();
   // Whatever the client still sends.
   const cut = setTimeout(() => socket.destroy(), server.headersTimeout).unref();

@@ -30,11 +30,11 @@ import {
 async function writeBackup(
   backup: Backup,
   response: ServerResponse,
-  turns: TaskQueue,
+  tasks: TaskQueue,
 ): Promise<void> {
   try {
     for (let part = await backup.next(); part !== null; part = await backup.next()) {
-      await writePiece(response, part, turns);
+      await writePiece(response, part, tasks);
       if (response.destroyed) return;
     }
     response.end();

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromText } from "./byte-string.ts";
-import { directoryOf, type Place, parentOf, queryOf, readPlace, rootsOf } from "./place.ts";
+import { type BrowserView, directoryOf, parentOf, queryOf, readView, rootsOf } from "./view.ts";
 
-function there(place: Place): Place {
-  const query = new URLSearchParams({ ...queryOf(place) }).toString();
-  const { showsTree, ...found } = readPlace(new URLSearchParams(query), "entrance/");
+function there(view: BrowserView): BrowserView {
+  const query = new URLSearchParams({ ...queryOf(view) }).toString();
+  const { showsTree, ...found } = readView(new URLSearchParams(query), "entrance/");
   return showsTree ? { ...found, showsTree } : found;
 }
 
 test("every place has an address", () => {
-  const places: readonly Place[] = [
+  const places: readonly BrowserView[] = [
     { prefix: "", key: null, at: null },
     { prefix: "a/", key: "a/b", at: 7 },
     { prefix: "a/", key: "a/b/c", at: null },
@@ -18,13 +18,13 @@ test("every place has an address", () => {
     { prefix: fromText("grün//"), key: fromText("grün//ä"), at: null },
     { prefix: "\xff/", key: "\xff/\0", at: null, showsTree: true },
   ];
-  for (const place of places) assert.deepEqual(there(place), place);
+  for (const view of places) assert.deepEqual(there(view), view);
   assert.deepEqual(queryOf({ prefix: "a/", key: "a/b", at: null }), { key: "a/b" });
 });
 
 test("an address that names nothing leads to the entrance", () => {
   for (const query of ["", "at=x", "keyBase64=%21", "key="]) {
-    const { prefix, key, at } = readPlace(new URLSearchParams(query), "a/");
+    const { prefix, key, at } = readView(new URLSearchParams(query), "a/");
     assert.deepEqual([key, at], [null, null], query);
     assert.equal(prefix, query === "key=" ? "" : "a/");
   }

@@ -8,7 +8,7 @@ import { type ByteString, fromText, toText } from "./byte-string.ts";
 /** Prefixes end with it, as directories do. */
 export const DELIMITER = "/";
 
-export interface Place {
+export interface BrowserView {
   /** Of the keys that are listed. */
   readonly prefix: ByteString;
   /** null: none is open. */
@@ -49,7 +49,7 @@ function write(name: string, bytes: ByteString | null): Record<string, string> {
 }
 
 /** @param entrance the directory of an address that names none */
-export function readPlace(query: URLSearchParams, entrance: ByteString): Place {
+export function readView(query: URLSearchParams, entrance: ByteString): BrowserView {
   const key = read(query, "key");
   const at = Number(query.get("at") ?? Number.NaN);
   return {
@@ -61,8 +61,8 @@ export function readPlace(query: URLSearchParams, entrance: ByteString): Place {
 }
 
 /** The parameters of a place's address. */
-export function queryOf(place: Place): Readonly<Record<string, string>> {
-  const { prefix, key, at, showsTree = false } = place;
+export function queryOf(view: BrowserView): Readonly<Record<string, string>> {
+  const { prefix, key, at, showsTree = false } = view;
   const isImplied = key !== null && directoryOf(key) === prefix;
   return {
     ...write("prefix", isImplied ? null : prefix),
