@@ -84,7 +84,7 @@ function directNames(): ReadonlySet<string> {
   return new Set(names);
 }
 
-function faultsOf(name: string, entry: LockEntry): readonly string[] {
+function problemsOf(name: string, entry: LockEntry): readonly string[] {
   const problems: string[] = [];
   const licence = entry.license ?? "none";
   // SPDX: all parts of `(A AND B)` apply.
@@ -112,7 +112,7 @@ export function productionPackages(
         version: entry.version ?? "",
         licence: entry.license ?? "none",
         isDirect: direct.has(name) && path === `node_modules/${name}`,
-        problems: faultsOf(name, entry),
+        problems: problemsOf(name, entry),
       };
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -126,9 +126,9 @@ function main(): void {
       `${name.padEnd(40)} ${version.padEnd(12)} ${licence.padEnd(14)} ${marks}`.trimEnd(),
     );
   }
-  const faulty = packages.filter(({ problems }) => problems.length > 0).length;
-  console.log(`${packages.length} packages, ${faulty} with a fault`);
-  if (faulty > 0) process.exitCode = 1;
+  const rejected = packages.filter(({ problems }) => problems.length > 0).length;
+  console.log(`${packages.length} packages, ${rejected} with a problem`);
+  if (rejected > 0) process.exitCode = 1;
 }
 
 if (import.meta.main) main();

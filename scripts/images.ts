@@ -36,7 +36,7 @@ function works(tool: string): boolean {
 function findTool(): string {
   if (env["TOOL"] !== undefined && env["TOOL"] !== "") return env["TOOL"];
   const found = engines.find(works);
-  return found ?? fail("needs docker, podman or buildah; none of them answers here. Or TOOL=lab");
+  return found ?? fail("needs docker, podman or buildah; none of them works here. Or TOOL=lab");
 }
 
 function run(program: string, given: readonly string[]): void {

@@ -1,7 +1,7 @@
 /**
  * The load generator, a process of its own: as many connections as asked for, one request under way
  * on each, spread over all nodes. Closed loop, or open loop at a rate. Reads its order from argv,
- * answers one JSON line. Run by run-load.ts.
+ * prints one JSON line. Run by run-load.ts.
  */
 import { performance } from "node:perf_hooks";
 import { openConnections } from "./connections.ts";

@@ -75,7 +75,7 @@ export async function waitFor(
   }
 }
 
-/** True when the address answers `GET` with a success. */
+/** True when the address responds to `GET` with a success. */
 export async function responses(url: string): Promise<boolean> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(1000) });

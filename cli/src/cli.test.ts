@@ -321,7 +321,7 @@ function memberOf(id: number): object {
   };
 }
 
-/** A balancer: /v1/cluster is answered by node-1, which leads, and /v1/status by node-2. */
+/** A balancer: /v1/cluster is served by node-1, which leads, and /v1/status by node-2. */
 function balancer(leader: object | null): Behaviour {
   return (request, response, body) => {
     const stats = {

@@ -1,4 +1,4 @@
-/** A program called `kubectl` that answers what a test wants, and `kubectl kv` that runs it. */
+/** A program called `kubectl` that prints what a test wants, and `kubectl kv` that runs it. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runPlugin } from "../src/kubectl/plugin.ts";

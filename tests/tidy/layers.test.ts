@@ -139,9 +139,9 @@ function judgeImport(from: string, path: string, specifier: string): string | un
   if (to.split("/")[0] !== from.split("/")[0]) {
     return `${from} reaches into another workspace: ${specifier}`;
   }
-  const isDoor = target.endsWith("/index.ts");
+  const isIndex = target.endsWith("/index.ts");
   return (
-    judgeArrow(from, to, specifier) ?? (isDoor ? undefined : `not an entry point: ${specifier}`)
+    judgeArrow(from, to, specifier) ?? (isIndex ? undefined : `not an entry point: ${specifier}`)
   );
 }
 

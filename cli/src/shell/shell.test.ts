@@ -146,7 +146,7 @@ test("Ctrl-C ends the command and not the shell", async () => {
   assert.equal(await ended, exitCodes.ok);
 });
 
-test("a question before a deletion is answered at the prompt", async () => {
+test("a question before a deletion is confirmed at the prompt", async () => {
   const node = await startStore();
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeDirectory(), "config") };
   const { type, shows, ended } = openTerminal(env);

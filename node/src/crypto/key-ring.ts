@@ -164,7 +164,7 @@ function readKeys(value: unknown, decode: Decode, invalid: Invalid): Map<string,
     }
     keys.set(id, toKey(id, decode(id, encoded), invalid));
   }
-  rejectTwins(keys, invalid);
+  rejectDuplicates(keys, invalid);
   return keys;
 }
 
@@ -186,7 +186,7 @@ function toKey(id: string, bytes: Buffer, invalid: Invalid): KeyObject {
 }
 
 /** The same bytes under two ids would make a rotation that rotates nothing. */
-function rejectTwins(keys: ReadonlyMap<string, KeyObject>, invalid: Invalid): void {
+function rejectDuplicates(keys: ReadonlyMap<string, KeyObject>, invalid: Invalid): void {
   const seen: { readonly id: string; readonly bytes: Buffer }[] = [];
   for (const [id, key] of keys) {
     const bytes = key.export();

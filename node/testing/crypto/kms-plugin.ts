@@ -18,7 +18,7 @@ export class TestKms {
   readonly socket: string;
   /** Set: it rejects for this reason. */
   rejection = "";
-  /** Calls answered. */
+  /** Calls served. */
   calls = 0;
   readonly #key: Buffer;
   #server: Http2Server | null = null;

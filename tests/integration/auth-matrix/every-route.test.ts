@@ -185,7 +185,7 @@ async function assertUntouched(matrix: Matrix): Promise<void> {
   assert.equal(matrix.node.openSnapshots, 0);
 }
 
-test("the routes without a token are exactly these, and answer one as well as none", async () => {
+test("the routes without a token are exactly these, and ignore one that is sent", async () => {
   await using matrix = await makeMatrix();
   const open = matrix.routes.filter(({ url }) => !url.startsWith("/v1"));
   assert.deepEqual(open.map(({ method, url }) => `${method} ${url}`).sort(), [
@@ -234,9 +234,9 @@ test("every route rejects a token that has every verb but its own", async () => 
 test("every route rejects all verbs on adjacent prefixes", async () => {
   await using matrix = await makeMatrix();
   const verbs: readonly Verb[] = ["read", "write", "admin"];
-  const nextDoor = ["app.", "app0", "app/b", "apq/", "App/", "app/a\0", "\0", "~"];
+  const neighbor = ["app.", "app0", "app/b", "apq/", "App/", "app/a\0", "\0", "~"];
   for (const route of matrix.routes.filter((one) => !isPublic(one) && isBoundToKeys(one))) {
-    const token = tokenFor(nextDoor.map((prefix) => ({ prefix, verbs })));
+    const token = tokenFor(neighbor.map((prefix) => ({ prefix, verbs })));
     const got = await rejection(matrix, route, token);
     assert.equal(got, expectedOf(route, "FORBIDDEN"), `${route.method} ${route.url}`);
   }

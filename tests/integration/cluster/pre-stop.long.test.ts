@@ -121,7 +121,7 @@ test(
 );
 
 test(
-  "the hook ends with 0 when there is no leader, node, answer, secret or configuration",
+  "the hook ends with 0 when there is no leader, node, response, secret or configuration",
   DEADLINE,
   onSingleNode(async (cluster) => {
     const node = await cluster.addProcess();

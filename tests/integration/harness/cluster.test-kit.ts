@@ -193,7 +193,7 @@ export class TestCluster {
   }
 
   async responses(node: TestNode): Promise<Readiness> {
-    return await eventually(`${node.name} answers`, async () => {
+    return await eventually(`${node.name} responds`, async () => {
       const readiness = await this.at(node).readiness({ timeoutMs: 1_000 });
       return readiness.phase === "starting" ? null : readiness;
     });

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { eventually, pause } from "../harness/polling.test-kit.ts";
 import { FaultNetwork, Line } from "./fault-network.test-kit.ts";
 
-/** A node that keeps what it receives and answers each chunk with "ok". */
+/** A node that keeps what it receives and responds to each chunk with "ok". */
 interface Node {
   readonly server: Server;
   readonly address: string;

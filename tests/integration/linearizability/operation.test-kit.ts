@@ -85,7 +85,7 @@ export interface Operation {
   readonly calledAt: number;
   readonly returnedAt: number;
   readonly outcome: Outcome;
-  /** It was carried out as one. */
+  /** It was executed atomically. */
   readonly isTransaction?: boolean;
 }
 

@@ -70,5 +70,5 @@ test("one history while scaled, rolled, drained, and with nodes lost: 0 violatio
   const { violationCount, violations, ordinary, acknowledged, ...counts } = await load.verify();
   stage().measure(t, { ...stats, ...counts, violations: violationCount });
   assert.ok(counts.writes >= WRITES_MIN, `${counts.writes} writes`);
-  assert.ok(counts.responded - counts.writes >= READS_MIN, `${counts.responded} answers`);
+  assert.ok(counts.responded - counts.writes >= READS_MIN, `${counts.responded} responses`);
 });

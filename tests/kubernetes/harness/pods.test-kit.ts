@@ -130,7 +130,7 @@ export class Shell {
   /** As `curl` of a read, once anything responds: the Service follows ready pods a little later. */
   async curlResponded(path: string): Promise<Curled> {
     return await becomes(
-      `${path} is answered`,
+      `${path} is served`,
       async () => {
         const response = await this.curl("", path);
         return response.status === 0 ? new NotYet(response.body) : response;

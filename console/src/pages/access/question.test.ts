@@ -30,7 +30,7 @@ test("rules are told with the question that they respond, not with the next one"
   }
 });
 
-test("the sentence answers the question, or tells the worst news", () => {
+test("the sentence gives the verdict, or the worst news", () => {
   assert.equal(sentenceOf("verb=write&key=a", policy), "1 policy allows writing a");
   assert.equal(sentenceOf("verb=read&key=a"), "No policies allow reading a");
   assert.equal(sentenceOf("verb=read&key=a", dead), "No policies allow reading a");

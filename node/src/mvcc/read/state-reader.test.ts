@@ -30,7 +30,7 @@ function assertRight(
   expected: () => unknown,
 ): void {
   if (response.type !== "failed") {
-    const { revision: _told, ...rest } = response;
+    const { revision: _delivered, ...rest } = response;
     assertSame(rest, expected());
   } else if (response.code === "REVISION_COMPACTED") {
     assert.ok(asked.revision < asked.lowest, `${asked.revision} was never compacted`);
@@ -98,7 +98,7 @@ test("reads are right whatever is applied and compacted between their steps", as
 function past(model: ReferenceState, read: () => GetResult | ScanResult): unknown {
   const { compactRevision } = model;
   model.compactRevision = toRevision(0);
-  const { revision: _told, ...rest } = read();
+  const { revision: _delivered, ...rest } = read();
   model.compactRevision = compactRevision;
   return rest;
 }

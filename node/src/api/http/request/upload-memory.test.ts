@@ -46,7 +46,7 @@ test("a body ends at its limit, or when there is no memory for it", async () => 
   assert.equal(rejected.body, undefined);
 });
 
-test("a body counts until its request is answered", async () => {
+test("a body counts until its response is sent", async () => {
   await using api = await makeApi();
   const { promise, resolve } = Promise.withResolvers<void>();
   api.node.memory.gate = promise;

@@ -201,7 +201,7 @@ test("probes need no token; liveness does not depend on the replica", async () =
   assert.deepEqual(unready.json().reasons, ["no linearizable read has succeeded yet"]);
 });
 
-test("without a token, the client port answers nothing but plain probes", async () => {
+test("without a token, the client port serves nothing but plain probes", async () => {
   await using api = await makeApi();
   const statusOf = async (url: string): Promise<number> =>
     (await api.server.app.inject({ url })).statusCode;
