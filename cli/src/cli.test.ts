@@ -186,7 +186,7 @@ test("a batch comes from words or from JSON lines", async () => {
   assert.deepEqual(bodies[2], { operations: [{ type: "put", keyBase64: "/w==", value: "AA==" }] });
   for (const [line, message] of [
     ['{"type":"put","key":"a"}', /line 1/],
-    ['{"type":"delete","key":"a","ifRevision":3}', /line 1.*nothing else/],
+    ['{"type":"delete","key":"a","ifRevision":3}', /line 1.*and no more/],
     ['{"type":"delete","keyBase64":"/w"}', /line 1/],
     ['{"type":"delete","key":"\\ud83c"}', /half characters/],
     [Buffer.from('{"type":"delete","key":"\xff"}', "latin1"), /isn't UTF-8/],

@@ -73,6 +73,6 @@ test("with watched namespaces it asks in each of them and names the one that rej
   const { code, said } = await check("shop,forbidden");
   assert.equal(code, 1, said);
   assert.match(said, /✔ .*namespaces\/shop/);
-  assert.match(said, /✖ .*namespaces\/forbidden.* answered 403 no such right/);
+  assert.match(said, /✖ .*namespaces\/forbidden.* returned 403 no such right/);
   assert.doesNotMatch(said, /a\.b\.c/);
 });
