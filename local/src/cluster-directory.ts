@@ -45,7 +45,7 @@ export interface ClusterRecord {
   readonly peerPortBase: number;
 }
 
-function isCount(value: unknown): boolean {
+function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 1;
 }
 
@@ -71,7 +71,8 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
     (clusterId === null || typeof clusterId === "string") &&
     isCount(nodes) &&
     isCount(peerPortBase);
-  return isWhole ? (document as ClusterRecord) : { error: "a field is missing or damaged" };
+  if (!isWhole) return { error: "a field is missing or damaged" };
+  return { format, version, createdAt, clusterId, nodes, peerPortBase };
 }
 
 /**

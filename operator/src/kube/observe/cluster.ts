@@ -27,7 +27,7 @@ import { type Resource, resources } from "../client/resources.ts";
 import { readCertificates } from "../secrets/certificate-secrets.ts";
 import { observeSecret } from "../secrets/generated-secrets.ts";
 import type { TokenIssuer } from "../secrets/token-issuer.ts";
-import { readCertManager } from "./cert-manager.ts";
+import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";

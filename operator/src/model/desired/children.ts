@@ -2,7 +2,7 @@
 
 import type { KubeObject } from "../kube-object.ts";
 import { childNames } from "../names.ts";
-import { certificates } from "./cert-manager.ts";
+import { certificates } from "./certificate-resource.ts";
 import { buildAccessConfigMap } from "./config/access-config-map.ts";
 import { caConfigMaps } from "./config/ca-config-map.ts";
 import { nodeConfigText } from "./config/node-config.ts";

@@ -7,7 +7,7 @@ import {
   wireObject,
 } from "../../../testing/kube/scripted-api-server.ts";
 import { certificateSecretName } from "../../model/index.ts";
-import { readCertManager } from "./cert-manager.ts";
+import { readCertManager } from "./certificate-resource.ts";
 
 const cluster = clusterWith({ tls: { mode: "CertManager", issuerRef: { name: "company" } } });
 
