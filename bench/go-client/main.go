@@ -121,17 +121,17 @@ func watch(client *etcd.Client, value string) operation {
 func open(method, url, body string) io.ReadCloser {
 	request := must(http.NewRequest(method, url, strings.NewReader(body)))
 	request.Header.Set("Authorization", "Bearer "+order.Token)
-	response := must(http.DefaultClient.Do(request))
-	if response.StatusCode >= 300 {
-		log.Fatalf("%s %s: %s", method, url, must(io.ReadAll(response.Body)))
+	resp := must(http.DefaultClient.Do(request))
+	if resp.StatusCode >= 300 {
+		log.Fatalf("%s %s: %s", method, url, must(io.ReadAll(resp.Body)))
 	}
-	return response.Body
+	return resp.Body
 }
 
 func send(method, url, body string) {
 	resp := open(method, url, body)
 	must(io.Copy(io.Discard, resp))
-	check(response.Close())
+	check(resp.Close())
 }
 
 func overHTTP(load, value string) operation {

@@ -33,9 +33,9 @@ var Shared = sync.OnceValue(func() *Cluster { return NewCluster(nil, nil) })
 
 func NewCluster(testing.TB, *ClusterConfig) *Cluster {
 	resp := must(http.Get(os.Getenv("NEW_STORES")))
-	defer response.Body.Close()
+	defer resp.Body.Close()
 	c := &Cluster{}
-	must(c, json.NewDecoder(response.Body).Decode(c))
+	must(c, json.NewDecoder(resp.Body).Decode(c))
 	for node := range c.Endpoints {
 		c.clients = append(c.clients, c.connect(node))
 	}

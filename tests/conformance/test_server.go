@@ -28,12 +28,12 @@ func RunEtcd(t testing.TB, _ *embed.Config) *kubernetes.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer response.Body.Close()
+	defer resp.Body.Close()
 	var store struct {
 		Endpoints []string
 		Token     string
 	}
-	if err := json.NewDecoder(response.Body).Decode(&store); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&store); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { http.Post(stores+store.Endpoints[0], "", nil) })

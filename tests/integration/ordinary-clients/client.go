@@ -22,11 +22,11 @@ func put(body []byte) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer response.Body.Close()
-	if _, err := io.Copy(io.Discard, response.Body); err != nil {
+	defer resp.Body.Close()
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 		return err.Error()
 	}
-	return fmt.Sprint(response.StatusCode)
+	return fmt.Sprint(resp.StatusCode)
 }
 
 func main() {
