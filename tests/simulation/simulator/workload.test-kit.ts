@@ -16,6 +16,7 @@ import { drawTransaction } from "../../../node/testing/kv/random-command.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { Asked, History } from "../checks/history.test-kit.ts";
 import { keyText } from "../checks/model.test-kit.ts";
+import { Violation } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { NodeProcess } from "./process.test-kit.ts";
 import type { Scenario } from "./scenario.test-kit.ts";
@@ -266,7 +267,7 @@ export class Workload {
         .then(() => end(true))
         .catch((error: unknown) => {
           if (hasOutlived(nodeProcess, error)) return end(false);
-          if (!isRot(error)) failed(error);
+          if (!isRot(error)) failed(classifyReadError(error));
           coverage.count("reads rejected for corruption");
           end(false);
         });
@@ -421,4 +422,9 @@ export class Workload {
     const filler = ".".repeat(this.#setup.random.pick([0, 10, 100]));
     return encoder.encode(`v${this.#values}${filler}`);
   }
+}
+
+/** A read that reports corruption on an intact disk has failed to find a version in the history. */
+function classifyReadError(error: unknown): unknown {
+  return codeOf(error) === "CORRUPT" ? new Violation("reads of the past", String(error)) : error;
 }
