@@ -10,7 +10,7 @@ export interface GeneratedFile {
 }
 
 export interface Generator {
-  /** What it makes, as `make generate` tells it. */
+  /** What it makes, as `make generate` prints it. */
   readonly name: string;
   /** Pure: the same sources give the same bytes, on any machine and at any time. */
   generate(): readonly GeneratedFile[] | Promise<readonly GeneratedFile[]>;

@@ -29,7 +29,7 @@ async function runFiles(contents: readonly string[]): Promise<{ totals: Report; 
 test("passes, failures and skips are counted once, however deep they are", async () => {
   const nested = `describe("outer", () => {
     test("good", () => {});
-    test("bad", () => { throw new Error("told in full"); });
+    test("bad", () => { throw new Error("printed in full"); });
     test("left out", { skip: "no disk" }, () => {});
   });`;
   const { totals, text } = await runFiles([nested, `test("fine", () => {});`]);
@@ -38,7 +38,7 @@ test("passes, failures and skips are counted once, however deep they are", async
   assert.deepEqual(counts, { tests: 4, pass: 2, fail: 1, skipped: 1 });
   assert.equal(failures.length, 1);
   assert.ok(text.includes(failures[0] ?? "none"));
-  assert.match(text, /✖ bad\n {2}at case-0\.test\.mjs:\d+\n[\s\S]*told in full/);
+  assert.match(text, /✖ bad\n {2}at case-0\.test\.mjs:\d+\n[\s\S]*printed in full/);
   assert.match(text, /left out \(skipped: no disk\)/);
   assert.match(text, /✔ case-1\.test\.mjs \(1 test, /);
 });

@@ -139,7 +139,7 @@ export class VirtualCluster {
       });
     }, ELECTION_US_MAX);
     const leader = this.leader();
-    if (leader === null) throw new Error("nobody leads");
+    if (leader === null) throw new Error("there is no leader");
     return leader;
   }
 
@@ -155,7 +155,7 @@ export class VirtualCluster {
   /** So many puts at once at the leader. */
   async write(puts: number): Promise<void> {
     const leader = this.leader();
-    if (leader === null) throw new Error("nobody leads");
+    if (leader === null) throw new Error("there is no leader");
     const outcomes: unknown[] = [];
     for (let put = 0; put < puts; put += 1) {
       const key = `key-${put % 256}`;

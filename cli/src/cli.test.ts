@@ -50,7 +50,7 @@ test("each way to fail has its own exit code", async () => {
   assert.equal((await kv(["members", "remove", "x"], { env })).code, exitCodes.notFound);
 });
 
-test("wrong usage is told without anything being sent", async () => {
+test("wrong usage is reported before any request", async () => {
   const { node, env } = await nodeThat(json({}));
   for (const args of [
     ["frobnicate"],

@@ -71,7 +71,7 @@ test("only the expected response signs in, and no code stays in the address", as
   assert.equal(storage.size, 0);
 });
 
-test("a strange response doesn't end the session of whoever signed in with a token", async (t) => {
+test("a strange response doesn't end the session of a user with a token", async (t) => {
   t.mock.method(globalThis, "fetch", respondWith(metadata));
   await signInAt(issuer);
   await signIn("token");

@@ -6,10 +6,10 @@ import { App } from "./shell/app.tsx";
 import { applyTheme } from "./shell/theme.ts";
 
 export function start(): void {
-  const place = document.getElementById("console");
-  if (place === null) throw new Error("the page has no place for the console");
+  const container = document.getElementById("console");
+  if (container === null) throw new Error("the page has no container for the console");
   applyTheme();
   followLinks();
   void begin();
-  render(<App />, place);
+  render(<App />, container);
 }

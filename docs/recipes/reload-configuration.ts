@@ -40,6 +40,6 @@ await using store = new KVStoreClient({
 await using cache = await store.cache({ prefix: KEY, onChange: apply });
 console.log("ready");
 
-// Only if the store refuses to go on, for example because the token lost its permission.
+// Only if the store rejects the watch, for example because the token lost its permission.
 if (!cache.signal.aborted) await once(cache.signal, "abort");
 throw cache.signal.reason;

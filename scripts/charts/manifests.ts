@@ -1,6 +1,6 @@
 /**
  * Manifests for `kubectl apply`, rendered from the operator's chart by Helm where there is one.
- * Where there is none, the hash of the chart in a manifest's head tells whether it was rendered
+ * Where there is none, the hash of the chart in a manifest's head shows whether it was rendered
  * from the chart as it is: the check is never skipped.
  */
 import { execFileSync } from "node:child_process";

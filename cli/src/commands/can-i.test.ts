@@ -49,7 +49,7 @@ test("administrators learn which policy decides about somebody else", async () =
   assert.deepEqual(asked, [`/v1/access/rules?verb=write&key=app/x&as=${claims}`]);
 });
 
-test("a policy that matches nobody allows nothing, and a trusted key is mentioned", async () => {
+test("a policy that matches no identity allows nothing, and a trusted key is named", async () => {
   const dead = { name: "old", match: { iss: "b" }, grants, warning: "no key verifies b" };
   const first = await responding({ policies: [dead], keys: [], quotas: [] });
   const no = await kv(["can-i", "read", "app/x", "--for", "anna"], first);

@@ -56,7 +56,7 @@ test("an edit doesn't overwrite what others wrote meanwhile, and keeps the text"
   rmSync(dirname(path), { recursive: true });
 });
 
-test("a text that can't be written is kept, and its place told", async () => {
+test("a text that can't be written is kept, and its path is printed", async () => {
   const { state, behaviour } = makeKey("red");
   const rejected = reject("FORBIDDEN", { status: 403, retryable: false });
   const env = await environmentOf((request, response, body) =>

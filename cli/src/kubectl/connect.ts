@@ -219,10 +219,10 @@ export async function connectToCluster(
   const auth = await findAuth(kubectl, cluster, flags);
   const tls = await findTls(kubectl, cluster);
   await opening;
-  const place = flags.context === undefined ? "" : ` of ${flags.context}`;
+  const ofContext = flags.context === undefined ? "" : ` of ${flags.context}`;
   return {
-    // There may be others of this name in other places.
-    name: `the KVCluster ${namespace}/${name}${place}`,
+    // There may be others of this name in other contexts.
+    name: `the KVCluster ${namespace}/${name}${ofContext}`,
     shortName: `${namespace}/${name}`,
     options: {
       endpoints: pods.map(

@@ -93,7 +93,7 @@ test("kubectl kv doesn't take the namespace from the command that it runs", asyn
   assert.match(err, /put -- before the command: job -- kubectl …/);
 });
 
-test("kubectl kv uses the rights of a service account if it's told to", async () => {
+test("kubectl kv uses the rights of a service account on request", async () => {
   const { node, tokens } = await startNode();
   const { plugin, calls } = fakeKubectl({
     ...responsesFor(portOf(node)),

@@ -28,7 +28,7 @@ export function rollOf(statefulSet: unknown): Roll {
 }
 
 /** Returns null if the API server is unreachable, such as during its upgrade. */
-async function look(kubectl: Kubectl, name: string): Promise<Roll | null> {
+async function observeRoll(kubectl: Kubectl, name: string): Promise<Roll | null> {
   try {
     return rollOf(await kubectl.get("statefulset", name));
   } catch (error) {
@@ -68,7 +68,7 @@ async function restart(
   const deadlineMs = performance.now() + waitMs;
   let reported = -1;
   for (;;) {
-    const roll = await look(kubectl, name);
+    const roll = await observeRoll(kubectl, name);
     if (roll !== null && roll.restarted !== reported && !session.wantsDocuments) {
       await session.note(`${roll.restarted} of ${roll.pods} pods are new`);
     }

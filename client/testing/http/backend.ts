@@ -66,7 +66,7 @@ function respondToCheck(backend: Backend, response: ServerResponse): void {
       role: backend.role,
       phase: "serving",
       leader: backend.leader,
-      reasons: ready ? [] : ["told so by the test"],
+      reasons: ready ? [] : ["set by the test"],
     }),
   );
 }

@@ -36,7 +36,7 @@ const colors = HighlightStyle.define([
   { tag: [tags.punctuation, tags.comment], color: "var(--text-3)" },
 ]);
 
-const look = EditorView.theme({
+const theme = EditorView.theme({
   "&": { color: "var(--text)", backgroundColor: "var(--bg)", fontSize: "var(--size-small)" },
   "&.cm-focused": { outline: "2px solid var(--accent)", outlineOffset: "1px" },
   ".cm-scroller": { fontFamily: "var(--mono)", lineHeight: "17px" },
@@ -61,17 +61,17 @@ function extensionsOf({ label, language, onChange }: CodeEditorProps): readonly 
       if (docChanged) onChange(state.doc.toString());
     }),
     languages[language](),
-    look,
+    theme,
   ];
 }
 
 export function CodeEditor(props: CodeEditorProps): JSX.Element {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const latest = useRef(props);
   latest.current = props;
   useEffect(() => {
-    if (place.current === null) return;
-    const root = place.current.shadowRoot ?? place.current.attachShadow({ mode: "open" });
+    if (container.current === null) return;
+    const root = container.current.shadowRoot ?? container.current.attachShadow({ mode: "open" });
     const onChange = (text: string): void => latest.current.onChange(text);
     const extensions = [...extensionsOf({ ...latest.current, onChange })];
     const state = EditorState.create({ doc: latest.current.text, extensions });
@@ -79,5 +79,5 @@ export function CodeEditor(props: CodeEditorProps): JSX.Element {
     editor.focus();
     return () => editor.destroy();
   }, []);
-  return <div class="editor" ref={place} />;
+  return <div class="editor" ref={container} />;
 }

@@ -48,11 +48,11 @@ type Rows = Virtualizer<HTMLDivElement, HTMLTableRowElement>;
 
 /** The virtualizer lives as long as the table; Preact draws when it says that rows have changed. */
 function useRows(count: number): readonly [Rows, { readonly current: HTMLDivElement | null }] {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const [, redraw] = useReducer((version: number, _: null) => version + 1, 0);
   const options = {
     count,
-    getScrollElement: () => place.current,
+    getScrollElement: () => container.current,
     estimateSize: rowHeight,
     overscan: ROWS_AROUND,
     scrollPaddingStart: HEAD_HEIGHT,
@@ -70,7 +70,7 @@ function useRows(count: number): readonly [Rows, { readonly current: HTMLDivElem
     return () => phone.removeEventListener("change", measure);
   }, [rows]);
   useLayoutEffect(() => rows._willUpdate());
-  return [rows, place];
+  return [rows, container];
 }
 
 /** Takes up the space of the rows that aren't rendered. */
@@ -89,13 +89,13 @@ const steps: Readonly<Record<string, number>> = {
 
 export function DataTable<Row>(props: DataTableProps<Row>): JSX.Element {
   const { label, columns, count, rowAt, keyOf, selected, onSelect, onOpen, onRange } = props;
-  const [rows, place] = useRows(count);
+  const [rows, container] = useRows(count);
   const items = rows.getVirtualItems();
   const first = items[0]?.index ?? 0;
   const last = items.at(-1)?.index ?? -1;
   useEffect(() => onRange?.(first, last), [onRange, first, last]);
   const onKeyDown = (event: KeyboardEvent): void => {
-    if (event.key === "Enter" && selected !== null && event.target === place.current) {
+    if (event.key === "Enter" && selected !== null && event.target === container.current) {
       onOpen?.(selected);
       return;
     }
@@ -108,7 +108,7 @@ export function DataTable<Row>(props: DataTableProps<Row>): JSX.Element {
     onSelect(next);
   };
   return (
-    <section class="rows" ref={place} tabIndex={0} aria-label={label} onKeyDown={onKeyDown}>
+    <section class="rows" ref={container} tabIndex={0} aria-label={label} onKeyDown={onKeyDown}>
       <table aria-rowcount={count + 1}>
         <thead>
           <tr>

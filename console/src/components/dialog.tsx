@@ -27,19 +27,19 @@ export interface DialogProps {
 
 export function Dialog(props: DialogProps): JSX.Element {
   const { title, children, confirm, isDangerous = false, isReady = true, onClose } = props;
-  const place = useRef<HTMLDialogElement>(null);
+  const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
-  useEffect(() => place.current?.showModal(), []);
+  useEffect(() => dialog.current?.showModal(), []);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (isBusy.value || !isReady) return;
     isBusy.value = true;
     problem.value = null;
     try {
-      await props.onConfirm?.(() => place.current?.open === true);
-      place.current?.close();
+      await props.onConfirm?.(() => dialog.current?.open === true);
+      dialog.current?.close();
     } catch (error) {
       problem.value = messageOf(error);
     } finally {
@@ -47,7 +47,7 @@ export function Dialog(props: DialogProps): JSX.Element {
     }
   };
   return (
-    <dialog ref={place} class="dialog" aria-labelledby={titleId} onClose={onClose}>
+    <dialog ref={dialog} class="dialog" aria-labelledby={titleId} onClose={onClose}>
       <form onSubmit={(event) => void submit(event)}>
         <h2 id={titleId}>{title}</h2>
         <div class="about">{children}</div>
@@ -55,7 +55,7 @@ export function Dialog(props: DialogProps): JSX.Element {
           {problem}
         </p>
         <p class="act">
-          <button type="button" class="btn" onClick={() => place.current?.close()}>
+          <button type="button" class="btn" onClick={() => dialog.current?.close()}>
             {confirm === undefined ? "Close" : "Cancel"}
           </button>
           {confirm === undefined ? null : (

@@ -44,9 +44,9 @@ const PLOT_HEIGHT = 150;
 const labelStepsMinutes = [1, 2, 5, 10, 20, 30, 60, 180, 360, 720, 1_440, 2_880, 10_080, 20_160];
 
 /** A token's color as the browser computes it: a canvas knows no variables. */
-function colorsIn(place: HTMLElement): (token: string) => string {
+function colorsIn(container: HTMLElement): (token: string) => string {
   const probe = document.createElement("span");
-  place.append(probe);
+  container.append(probe);
   const known = new Map<string, string>();
   return (token) => {
     const color = known.get(token);
@@ -72,14 +72,17 @@ function formatMoment(seconds: number, spanSeconds: number): string {
 
 function optionsOf(
   props: LineChartProps,
-  place: HTMLElement,
+  container: HTMLElement,
   onCursor: (index: number | null) => void,
 ): uPlot.Options {
   const { lines, format } = props;
-  const color = colorsIn(place);
-  const text = { stroke: color("--text-3"), font: `11px ${getComputedStyle(place).fontFamily}` };
+  const color = colorsIn(container);
+  const text = {
+    stroke: color("--text-3"),
+    font: `11px ${getComputedStyle(container).fontFamily}`,
+  };
   return {
-    width: place.clientWidth,
+    width: container.clientWidth,
     height: PLOT_HEIGHT,
     // Space for half a label at the right end.
     padding: [6, 16, 0, 0],
@@ -139,7 +142,7 @@ function dataOf({ at, lines }: LineChartProps): uPlot.AlignedData {
 
 export function LineChart(props: LineChartProps): JSX.Element {
   const { title, unit, lines, at, from, to, format } = props;
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const latest = useRef(props);
   latest.current = props;
@@ -147,7 +150,7 @@ export function LineChart(props: LineChartProps): JSX.Element {
   const theme = themeChanges.value;
   const form = lines.map(({ name, isWarning }) => `${name}${isWarning === true}`).join();
   useEffect(() => {
-    const element = place.current;
+    const element = container.current;
     if (element === null) return;
     const made = new uPlot(
       optionsOf(latest.current, element, setUnder),
@@ -189,7 +192,7 @@ export function LineChart(props: LineChartProps): JSX.Element {
           </span>
         ))}
       </p>
-      <div class="plot" ref={place} role="img" aria-label={`${title}, ${unit}: ${summary}`} />
+      <div class="plot" ref={container} role="img" aria-label={`${title}, ${unit}: ${summary}`} />
     </figure>
   );
 }

@@ -155,7 +155,7 @@ function isTls<T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is 
 function warnOfUnmatchablePolicies(rules: AuthRules, log: AuthLog): void {
   for (const policy of rules.policies.policies) {
     const why = findUnmatchableReason(policy, rules);
-    if (why !== null) log.warn({ policy: policy.name }, `a policy matches nobody: ${why}`);
+    if (why !== null) log.warn({ policy: policy.name }, `a policy matches no identity: ${why}`);
   }
 }
 

@@ -22,7 +22,7 @@ interface Candidate {
   readonly leading: Promise<AbortSignal>;
   /** … and the one that aborts only when the Lease is lost. */
   readonly holding: Promise<AbortSignal>;
-  /** Lets the work end; it ends by itself only when told. */
+  /** Ends the work, which never ends by itself. */
   readonly finish: () => void;
 }
 

@@ -86,7 +86,7 @@ export class SimNodes {
   }
 
   /**
-   * Never two voters down by our hand: whoever else votes must be up, staying and caught up. For a
+   * Never two voters down by our hand: every other voter must be up, staying and caught up. For a
    * pod that clients can't use anyway, a majority of such voters is enough.
    */
   checkRestart(pod: SimPod): void {

@@ -23,7 +23,7 @@ function isIntact(scene: Scene, member: SimMember): boolean {
   return diskOf(scene, member)?.isCorrupt === false;
 }
 
-/** Faults never take a majority of the data, so whoever did was the operator. */
+/** Faults never take a majority of the data, so the operator must have. */
 export function checkData(scene: Scene): void {
   const voters = scene.store.voters();
   const intact = voters.filter((voter) => isIntact(scene, voter));

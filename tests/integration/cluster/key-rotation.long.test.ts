@@ -77,7 +77,7 @@ test(
       assert.ok(needed?.neededBy.includes(leader.name), "a node that is down may need any key");
       leader.start();
       await eventually(
-        "nobody needs key-1",
+        "no member needs key-1",
         async () => {
           const { keys } = await encryptionOf(cluster);
           return keys.some(({ id, neededBy }) => id === "key-1" && neededBy.length === 0);

@@ -110,7 +110,7 @@ test(
       return (await keysOf(store, "counting/leader/")).length === 2;
     });
     const leader = await store.leaders("counting/leader").next();
-    await store.leases.revoke(leader.value?.lease ?? assert.fail("nobody leads"));
+    await store.leases.revoke(leader.value?.lease ?? assert.fail("there is no leader"));
     const [, nextToken = ""] = await second.prints(/^leading with token (\d+)$/);
     assert.ok(Number(nextToken) > Number(token));
     const [, counted] = await second.prints(/"count":(\d+)}$/);

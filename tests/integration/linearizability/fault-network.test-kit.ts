@@ -2,7 +2,7 @@
  * The network between the nodes' peer ports, in this process: each node advertises an address here,
  * and what others send to it passes through. Each node dials from an address of its own, so
  * that a link has a direction: a node's messages leave over connections that it dialled itself,
- * hence holding the connections of A to B loses nothing of what B tells A.
+ * hence holding the connections of A to B loses nothing of what B sends to A.
  */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";

@@ -251,7 +251,8 @@ export const plainFaults: Readonly<Record<string, Fault>> = {
   "node cut off until it ends its streams": isolatedUntilStale,
   "leader stopped while cut off": stoppedWhileCutOff,
   "leader is not heard": async (scene) => held(scene, linksFrom(scene.site, await leaderOf(scene))),
-  "leader hears nobody": async (scene) => held(scene, linksTo(scene.site, await leaderOf(scene))),
+  "leader receives nothing": async (scene) =>
+    held(scene, linksTo(scene.site, await leaderOf(scene))),
   "one link in one direction": (scene) => held(scene, [scene.random.pick(allLinks(scene.site))]),
   "slow links": delayed,
   "connections cut in a frame": cutInFrames,

@@ -30,7 +30,7 @@ export class LockContest {
   /** Each client competes once. */
   constructor(clients: readonly TakeLock[]) {
     this.#running = Promise.all(clients.map((client) => this.#compete(client)));
-    // Told when it ends.
+    // Reported when it ends.
     this.#running.catch(() => undefined);
   }
 

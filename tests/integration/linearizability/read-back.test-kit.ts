@@ -200,7 +200,7 @@ class Reader {
   #client(): Performer {
     this.#next += 1;
     const client = this.#clients[this.#next % this.#clients.length];
-    if (client === undefined) throw new Error("nobody to ask");
+    if (client === undefined) throw new Error("no node to query");
     return client;
   }
 }

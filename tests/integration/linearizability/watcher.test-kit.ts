@@ -13,7 +13,7 @@ export class Watcher {
   /** @param revision where the watch starts */
   constructor(client: Pick<KVStoreClient, "watch">, revision: number) {
     this.#running = this.#run(client, revision);
-    // Told when it's compared.
+    // Reported when it's compared.
     this.#running.catch(() => undefined);
   }
 

@@ -83,7 +83,7 @@ const specs: Readonly<Record<string, Json>> = {
 };
 
 for (const [name, spec] of Object.entries(specs)) {
-  test(`what tells Prometheus and Grafana of the ${name} cluster is kept as it is`, async (t) => {
+  test(`the monitoring objects of the ${name} cluster are stored unchanged`, async (t) => {
     const monitors = await monitorsOf(await create(name, spec));
     for (const intent of monitors) {
       const live = await apply(intent);

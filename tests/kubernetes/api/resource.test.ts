@@ -69,9 +69,9 @@ test("`kubectl get kvc` shows Ready, Members, Leader, Version and Age", async ()
 });
 
 test("every field of status is kept, and only by the status subresource", async () => {
-  await server().create({ paused: true }, "told");
-  const path = server().pathOf("told");
-  await server().patch("told", { status: { ...status, leader: "stranger" } });
+  await server().create({ paused: true }, "reported");
+  const path = server().pathOf("reported");
+  await server().patch("reported", { status: { ...status, leader: "stranger" } });
   const kept = await server().kube.get<{ status?: object }>(path);
   assert.deepEqual(kept.status, { observedGeneration: -1 }, "GitOps tools wait for a generation");
   await server().kube.patch(`${path}/status?fieldValidation=Strict`, { status });

@@ -233,7 +233,7 @@ const cases: readonly Case[] = [
   ...nameCases(["podTemplate", "imagePullSecrets", 0, "name"]),
 ];
 
-test("a spec against a rule is rejected at its field, and told what to do", async () => {
+test("a spec against a rule is rejected at its field, with a remedy", async () => {
   for (const [path, value, says, where = path] of cases) {
     const response = await server().tryCreate(put(fullSpec, path, value));
     assertRejected(response, { field: shownPath(where), says });

@@ -1,4 +1,4 @@
-/** Both ways to install and the sample, by the lines that the documents tell people to type. */
+/** Both ways to install and the sample, with the documented commands. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import {

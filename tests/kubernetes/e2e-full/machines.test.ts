@@ -60,14 +60,14 @@ test("the leader's node is cut off and plugged in again", { timeout: 480_000 }, 
       seconds = (await timed(() => store.settles(240_000))).seconds;
     },
   });
-  const times = { "told after s": reported, "time to ready after its return s": seconds };
+  const times = { "reported after s": reported, "time to ready after its return s": seconds };
   stage().measure(t, { ...outcome.stats, ...times });
   assertShortLoss(outcome);
   const ids = (await store.status()).members?.map(({ nodeId }) => nodeId);
   assert.deepEqual(
     ids,
     members?.map(({ nodeId }) => nodeId),
-    "nobody was replaced",
+    "no member was replaced",
   );
 });
 
@@ -137,7 +137,7 @@ test("two of three nodes lost: reported truthfully, nothing done, and back by th
   assert.equal((await store.claims()).length, 3);
   for (const node of victims) await undo(node);
   const { seconds: back } = await timed(() => store.settles(300_000));
-  stage().measure(t, { "told after s": seconds, "time to ready after their return s": back });
+  stage().measure(t, { "reported after s": seconds, "time to ready after their return s": back });
   assert.equal((await store.status()).clusterId, clusterId);
   const kept = await shell.curl("", "/v1/kv/load/kept");
   assert.deepEqual([kept.status, kept.body], [200, "kept"]);

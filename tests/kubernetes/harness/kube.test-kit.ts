@@ -72,7 +72,7 @@ export async function run(
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     output.stderr += text;
   });
-  // A program that does not read its input closes the pipe; its exit code tells the rest.
+  // A program that does not read its input closes the pipe; its exit code shows why.
   child.stdin.on("error", () => {});
   child.stdin.end(input ?? "");
   const timer = setTimeout(() => {

@@ -52,7 +52,7 @@ export async function isEstablished(name: string, read: () => Promise<Definition
     async () => {
       const conditions = (await read()).status?.conditions ?? [];
       const reported = conditions.find(({ type }) => type === "Established")?.status;
-      return reported === "True" || new NotYet(reported ?? "not told");
+      return reported === "True" || new NotYet(reported ?? "not reported");
     },
     { withinMs: 60_000 },
   );

@@ -138,7 +138,7 @@ async function play(stage: Stage): Promise<void> {
   const expected = Array.from({ length: OBJECTS }, (_, n) => nameOf(n));
   const isOurs = (name: string): boolean => name.startsWith("object-");
   assert.deepEqual((await listInPages(stage)).filter(isOurs), expected);
-  await eventually("the watch has told of every object", () => watched.names.length >= OBJECTS);
+  await eventually("the watch has reported every object", () => watched.names.length >= OBJECTS);
   assert.deepEqual(watched.names.filter(isOurs).toSorted(), expected);
   await watched.close();
   const again = (await count(stage, CACHES_FILLED)) - caches;

@@ -26,7 +26,7 @@ export class Watched {
     });
   }
 
-  /** Names of all objects that were made, in the order in which it was told of them. */
+  /** Names of all objects that were made, in the order of their events. */
   get names(): readonly string[] {
     if (this.#error !== null) throw this.#error;
     return this.#names;

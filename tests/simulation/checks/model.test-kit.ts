@@ -74,7 +74,7 @@ export class Model {
   }
 
   /**
-   * Carries out the command of an entry.
+   * Executes the command of an entry.
    * @param timestampMs The leader's wall clock, by which idempotency records expire.
    * @returns the result that its proposer must get
    */

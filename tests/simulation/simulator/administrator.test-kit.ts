@@ -84,7 +84,7 @@ export class Administrator {
     else if (this.#mayDisturb) this.#disturb(members);
   }
 
-  /** Carries out on a machine what the cluster has decided. */
+  /** Executes on a machine what the cluster has decided. */
   #follow(machine: Machine, members: readonly Member[], seen: RaftStatus): void {
     const member = members.find(({ name }) => name === machine.name);
     const { nodeId } = machine;

@@ -23,7 +23,7 @@ test("only a complete question reaches the node", () => {
   }
 });
 
-test("rules are told with the question that they respond, not with the next one", () => {
+test("rules are shown with their own query, not with the next one", () => {
   for (const query of ["", "verb=write&key=a+b%26verb%3Dread", "verb=admin"]) {
     const question = questionOf(new URLSearchParams(query));
     assert.deepEqual(questionIn(pathOf(question)), question);

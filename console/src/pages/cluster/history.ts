@@ -62,15 +62,15 @@ export interface Lines {
 export function alignLines(series: readonly MetricSeries[], metric: MetricName): Lines {
   const everyMs = series[0]?.everyMs ?? 1;
   const columns = series.map((one) => {
-    const places = one.at.map((at) => Math.floor(at / everyMs));
-    return new Map(places.map((place, i) => [place, one.stats[metric][i] ?? null]));
+    const buckets = one.at.map((at) => Math.floor(at / everyMs));
+    return new Map(buckets.map((bucket, i) => [bucket, one.stats[metric][i] ?? null]));
   });
-  const places = [...new Set(columns.flatMap((column) => [...column.keys()]))].sort(
+  const buckets = [...new Set(columns.flatMap((column) => [...column.keys()]))].sort(
     (a, b) => a - b,
   );
   return {
-    at: places.map((place) => (place * everyMs) / 1_000),
-    lines: columns.map((column) => places.map((place) => column.get(place) ?? null)),
+    at: buckets.map((bucket) => (bucket * everyMs) / 1_000),
+    lines: columns.map((column) => buckets.map((bucket) => column.get(bucket) ?? null)),
   };
 }
 

@@ -20,8 +20,8 @@ function AddMember({
   const [name, setName] = useState(() => nextName(names));
   const [host, setHost] = useState("");
   const isFree = MEMBER_NAME_PATTERN.test(name) && !names.includes(name);
-  const place = /^[\w.-]+$/.test(host) ? host : "HOST";
-  const command = `kv members add ${isFree ? name : "NAME"} ${place}:5100 ${scheme}//${place}:5000`;
+  const shown = /^[\w.-]+$/.test(host) ? host : "HOST";
+  const command = `kv members add ${isFree ? name : "NAME"} ${shown}:5100 ${scheme}//${shown}:5000`;
   return (
     <Dialog title="Add a member" onClose={onClose}>
       <ol class="steps">

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeCount } from "./watch-count.ts";
 
-test("members that didn't tell of their watches are named", () => {
+test("members that didn't report their watches are named", () => {
   const members = [
     { name: "a", open: 1_000, groups: [] },
     { name: "b", open: 1, groups: [] },

@@ -305,7 +305,7 @@ function Stored({ view, stored, onEdit, onChanged }: StoredProps): JSX.Element {
   );
 }
 
-/** The key of the place. Another key needs another pane: this one knows what it has seen before. */
+/** The key of the view. Another key needs another pane: this one knows what it has seen before. */
 export function KeyPane({ view, level }: { view: BrowserView; level: Level }): JSX.Element {
   const key = view.key ?? "";
   const { read, existedAt, refresh } = useKey(key, view.at, level);

@@ -1,4 +1,4 @@
-/** Addresses of the data page, and the place that is shown now. */
+/** Addresses of the data page, and the view that is shown now. */
 import { navigate, route, urlOf } from "../../route.ts";
 import { session } from "../../session.ts";
 import { type ByteString, fromText } from "./byte-string.ts";

@@ -14,7 +14,7 @@ import type { BrowserView } from "./view.ts";
 
 interface SliderProps {
   readonly count: number;
-  /** Places on the line, the oldest version first. */
+  /** Positions on the timeline, the oldest version first. */
   readonly from: number;
   readonly to: number;
   readonly nameOf: (view: number) => string;
@@ -73,7 +73,7 @@ export function TimeTravel({ view, name, latest, onChanged }: TimeTravelProps): 
   useEffect(() => {
     chosen.value = null;
   }, [chosen, latest]);
-  // Places count from the oldest version, and older ones may still come: so from the newest.
+  // Positions count from the oldest version, and older ones may still come: so from the newest.
   const [fromAge, toAge] = chosen.value ?? [1, 0];
   const before = versions[fromAge];
   const after = versions[toAge];

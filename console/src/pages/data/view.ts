@@ -60,7 +60,7 @@ export function readView(query: URLSearchParams, entrance: ByteString): BrowserV
   };
 }
 
-/** The parameters of a place's address. */
+/** The parameters of a view's address. */
 export function queryOf(view: BrowserView): Readonly<Record<string, string>> {
   const { prefix, key, at, showsTree = false } = view;
   const isImplied = key !== null && directoryOf(key) === prefix;

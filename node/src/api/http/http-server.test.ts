@@ -202,7 +202,7 @@ test("closing serves the connections that are open, and takes no new ones", asyn
   await closed;
 });
 
-test("closing tells a client that its connection ends before it ends", async () => {
+test("shutdown notifies a client before closing its connection", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("GET /livez HTTP/1.1", HOST);

@@ -54,5 +54,5 @@ test("the leader's node loses power and comes back", { timeout: 420_000 }, async
   assert.equal(now.clusterId, clusterId);
   const ids = (list: typeof members): readonly number[] =>
     (list ?? []).map(({ nodeId }) => nodeId).sort((a, b) => a - b);
-  assert.deepEqual(ids(now.members), ids(members), "nobody was replaced");
+  assert.deepEqual(ids(now.members), ids(members), "no member was replaced");
 });

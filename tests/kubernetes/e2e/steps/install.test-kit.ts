@@ -55,7 +55,7 @@ export async function createSample(reader: Reader, store: Store): Promise<number
       const { pod } = await store.leader();
       return reported["LEADER"] === pod
         ? reported
-        : new NotYet(`${reported["LEADER"]} is told, ${pod} leads`);
+        : new NotYet(`${reported["LEADER"]} is reported, ${pod} leads`);
     },
     { withinMs: 60_000, everyMs: 2_000 },
   );

@@ -102,7 +102,7 @@ test("tokens of an issuer without a key may do nothing, whatever policies say", 
   assert.match((await warningFor(gone)) ?? "", /no key for tokens of https:\/\/gone\.test/);
 });
 
-test("a policy that matches nobody is named in the log and in the response", async () => {
+test("a policy that matches no identity is named in the log and in the response", async () => {
   using directory = makeDirectory();
   const stray = { ...policies[0], match: { iss: "https://elsewhere.test" } };
   const unproven = { ...stray, name: "unproven", match: { iss: "client-certificate" } };
@@ -124,5 +124,5 @@ test("a policy that matches nobody is named in the log and in the response", asy
   assert.match(fourth?.warning ?? "", /is system:serviceaccount:NAMESPACE:NAME, not system:servic/);
   assert.match(first?.warning ?? "", /no key for tokens of https:\/\/elsewhere\.test is loaded/);
   assert.match(second?.warning ?? "", /tls\.identityCaFile is empty/);
-  assert.match(api.logged.join(""), /a policy matches nobody: no key/);
+  assert.match(api.logged.join(""), /a policy matches no identity: no key/);
 });

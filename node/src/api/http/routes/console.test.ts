@@ -87,7 +87,7 @@ test("a file is in memory once, however many ask for it", async () => {
   assert.equal(first.body, second?.body);
 });
 
-test("files that strangers don't read leave the room of other responses alone", async () => {
+test("files that strangers don't read leave the budget of other responses alone", async () => {
   await using api = await makeApi("--limits.memoryBudgetBytes=4194304");
   const { hostname, port } = new URL(`http://${await api.server.listen("127.0.0.1:0")}`);
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "v".repeat(500_000) });

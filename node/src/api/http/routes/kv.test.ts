@@ -93,7 +93,7 @@ test("a missing key is 404 KEY_NOT_FOUND, an empty or broken one 400 INVALID_KEY
 test("a missing key is reported with a revision only if one was requested", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
-  // What is applied may be ahead of the revision that this node would tell: the key may have been
+  // What is applied may be ahead of the revision that this node reports: the key may have been
   // deleted after it (found by tests/integration/linearizability, seed 479522).
   for (const url of ["/v1/kv/none", "/v1/kv/none?consistency=stale"]) {
     assert.doesNotMatch(problemOf(await api.send({ url })).detail, /revision/);

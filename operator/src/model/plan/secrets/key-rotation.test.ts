@@ -21,7 +21,7 @@ const first: ObservedKeyRing = { active: "k1", keys: ["k1"], isWrapped: false, c
 interface Given {
   readonly spec?: KVClusterSpec["encryption"];
   readonly ring?: Partial<ObservedKeyRing>;
-  /** null: the leader didn't tell. Left out: all nodes need the active key only. */
+  /** null: the leader didn't report it. Left out: all nodes need the active key only. */
   readonly reported?: ReportedKeys | null;
   readonly status?: KVClusterStatus["encryption"];
   readonly hours?: number;

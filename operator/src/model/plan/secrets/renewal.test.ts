@@ -25,7 +25,7 @@ function renew(
   const { ca, kept, signer, lifetime } = renewal;
   const added: readonly ObservedCa[] = ca === null ? [] : [{ id: made(), hasKey: true, ...ca }];
   const caCerts = [...added, ...kept];
-  const issuer = signer?.id ?? added[0]?.id ?? assert.fail("nobody signs");
+  const issuer = signer?.id ?? added[0]?.id ?? assert.fail("no CA signs");
   const issued = renewal.names.map((name) => ({ name, ...lifetime, issuer, lacks: [] }));
   return { ...state, caCerts, certificates: issued.length > 0 ? issued : state.certificates };
 }
