@@ -148,6 +148,17 @@ function spell(type: string, field: string): string {
     : field.replace(/[A-Z]/g, "_$&").toLowerCase();
 }
 
+export type { FieldSchema };
+
+/** Returns the fields of one of etcd's messages, each with its name in etcd's .proto files. */
+export function fieldsOf(codec: object): readonly (FieldSchema & { readonly protoName: string })[] {
+  const found = definitions.find(({ definition }) => definition === codec);
+  if (found === undefined || !("decode" in found.definition)) throw new Error("not a message");
+  return found.definition
+    .describe()
+    .map((field) => ({ ...field, protoName: spell(found.name, field.name) }));
+}
+
 function describeType(scope: string, name: string, all: readonly FieldSchema[]) {
   const oneofs = [...new Set(all.flatMap((field) => field.oneof ?? []))];
   const fields = all.map((field) => ({

@@ -26,11 +26,16 @@ import {
   StatusResponse,
 } from "@kvcluster/protocol/etcd";
 import { ApiError } from "../../service/index.ts";
-import { type Call, callerOf, etcdError, etcdErrors, type Method, unary } from "../rpc/index.ts";
+import {
+  type Call,
+  callerOf,
+  ETCD_VERSION,
+  etcdError,
+  etcdErrors,
+  type Method,
+  unary,
+} from "../rpc/index.ts";
 import { toHeader } from "./keys.ts";
-
-/** The version of etcd that a node reports. Clients choose features by it. */
-const API_VERSION = "3.7.0";
 
 function headerOf(call: Call) {
   return toHeader(call.service.gate.positionFor(callerOf(call)));
@@ -42,7 +47,7 @@ function status(_: StatusRequest, call: Call): StatusResponse {
   const bytes = BigInt(stateBytes);
   return {
     header: toHeader(position),
-    version: API_VERSION,
+    version: ETCD_VERSION,
     dbSize: bytes,
     dbSizeInUse: bytes,
     dbSizeQuota: 0n,
@@ -52,7 +57,7 @@ function status(_: StatusRequest, call: Call): StatusResponse {
     raftTerm: BigInt(term),
     errors: leaderId === 0 ? [etcdErrors.noLeader[1]] : [],
     isLearner,
-    storageVersion: API_VERSION,
+    storageVersion: ETCD_VERSION,
   };
 }
 

@@ -313,6 +313,6 @@ test("a request that any website could make a browser send is rejected", async (
   const session = connect(`http://${etcd.address}`);
   const form = { ":path": `/${KV}/Put`, ":method": "POST", "content-type": "text/plain" };
   const [headers] = await once(session.request(form).end(), "response");
-  assert.equal(headers[":status"], 415);
+  assert.equal(headers[":status"], 404);
   session.destroy();
 });

@@ -1,7 +1,7 @@
-/** The messages of one call on its HTTP/2 stream, and the memory that open streams take. */
+/** The messages of one call on its stream, and the memory that open streams take. */
 import type { MemoryBudget, MemoryClient } from "../../service/index.ts";
-import { type Client, hasLeft, type Messages, statusCodes } from "../rpc/index.ts";
-import { MessageReader, prefixOf } from "./framing.ts";
+import { type Client, hasLeft, type Messages, type Meter, statusCodes } from "../rpc/index.ts";
+import { type DelimitedReader, MessageReader, prefixOf } from "./framing.ts";
 import {
   encodeHeaders,
   type RequestHeaders,
@@ -73,7 +73,10 @@ export interface Intake {
   readonly budget: MemoryBudget;
 }
 
-export class CallStream implements StreamListener, Messages, Client {
+type Transport = Pick<ServerStream, "isFull" | "requestMore" | "abort">;
+
+/** The flow control and the memory of a call. gRPC and the JSON gateway each add their format. */
+export abstract class CallStream implements StreamListener, Messages, Client {
   destroyed = false;
   /** Bytes of the messages that were read and sent. */
   bytes = 0;
@@ -81,27 +84,30 @@ export class CallStream implements StreamListener, Messages, Client {
   owner: MemoryClient = null;
   /** Reserved for the open stream itself. Set by `OpenStreams`. */
   streamBytes = 0;
-  readonly #stream: ServerStream;
+  readonly #stream: Transport;
   readonly #budget: MemoryBudget;
-  readonly #reader: MessageReader;
+  readonly #reader: DelimitedReader;
   readonly #onClosed: () => void;
   #heldBytes = 0;
   /** Why no more can be read. */
   #failure: unknown = null;
   #isRequestComplete = false;
   #isReleased = false;
-  #hasResponded = false;
   #isEnded = false;
   #reading: PromiseWithResolvers<Uint8Array | null> | null = null;
   /** Hundreds of watches may wait for it. */
   #draining: PromiseWithResolvers<void> | null = null;
   #leaving: PromiseWithResolvers<void> | null = null;
 
-  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake, onClosed: () => void) {
+  constructor(
+    stream: Transport,
+    { reader, budget }: { readonly reader: DelimitedReader; readonly budget: MemoryBudget },
+    onClosed: () => void,
+  ) {
     this.#onClosed = onClosed;
     this.#stream = stream;
     this.#budget = budget;
-    this.#reader = new MessageReader(messageBytesMax);
+    this.#reader = reader;
   }
 
   read(): Promise<Uint8Array | null> {
@@ -117,16 +123,18 @@ export class CallStream implements StreamListener, Messages, Client {
     return this.write(message);
   }
 
-  beginMessage(bytes: number): void {
-    if (!this.#hasResponded) this.#stream.respond(responseHeaders);
-    this.#hasResponded = true;
-    this.bytes += bytes;
-    this.#stream.write(prefixOf(bytes));
-  }
+  abstract createMeter(): Meter;
+
+  abstract beginMessage(bytes: number, wireBytes?: number): void;
 
   /** Does nothing after the call's end, which comes first when this node stops. */
-  write(part: Uint8Array): Promise<void> | undefined {
-    this.#stream.write(part);
+  abstract write(part: Uint8Array): Promise<void> | undefined;
+
+  /** Sends the call's gRPC status. It's called once. */
+  protected abstract finish(status: number, text: string): void;
+
+  /** Returns a promise to wait for if the client doesn't keep up. */
+  protected whenDrained(): Promise<void> | undefined {
     if (!this.#stream.isFull) return undefined;
     this.#draining ??= Promise.withResolvers();
     return this.#draining.promise;
@@ -145,14 +153,7 @@ export class CallStream implements StreamListener, Messages, Client {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#leaving?.resolve();
-    if (status === statusCodes.ok && this.#hasResponded) {
-      this.#stream.end(okTrailers);
-      return;
-    }
-    const outcome = { "grpc-status": String(status), "grpc-message": percentEncode(text) };
-    this.#stream.end(
-      encodeHeaders(this.#hasResponded ? outcome : { ...responseFields, ...outcome }),
-    );
+    this.finish(status, text);
   }
 
   destroy(): void {
@@ -217,5 +218,49 @@ export class CallStream implements StreamListener, Messages, Client {
   #keepOnly(bytes: number): void {
     this.#budget.uploads.release(this.owner, this.#heldBytes - bytes);
     this.#heldBytes = bytes;
+  }
+}
+
+/** A call in gRPC's own format. */
+export class GrpcCall extends CallStream {
+  readonly #stream: ServerStream;
+  #hasResponded = false;
+
+  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake, onClosed: () => void) {
+    super(stream, { reader: new MessageReader(messageBytesMax), budget }, onClosed);
+    this.#stream = stream;
+  }
+
+  createMeter(): Meter {
+    let bytes = 0;
+    return {
+      add: async (part) => {
+        bytes += part.length;
+      },
+      total: () => bytes,
+    };
+  }
+
+  beginMessage(bytes: number): void {
+    if (!this.#hasResponded) this.#stream.respond(responseHeaders);
+    this.#hasResponded = true;
+    this.bytes += bytes;
+    this.#stream.write(prefixOf(bytes));
+  }
+
+  write(part: Uint8Array): Promise<void> | undefined {
+    this.#stream.write(part);
+    return this.whenDrained();
+  }
+
+  protected finish(status: number, text: string): void {
+    if (status === statusCodes.ok && this.#hasResponded) {
+      this.#stream.end(okTrailers);
+      return;
+    }
+    const outcome = { "grpc-status": String(status), "grpc-message": percentEncode(text) };
+    this.#stream.end(
+      encodeHeaders(this.#hasResponded ? outcome : { ...responseFields, ...outcome }),
+    );
   }
 }

@@ -2,7 +2,7 @@
  * How gRPC packs messages into the body of an HTTP/2 request or response: each with a flag and its
  * length in front.
  */
-import { GrpcError, statusCodes } from "../rpc/index.ts";
+import { etcdError, etcdErrors, GrpcError, statusCodes } from "../rpc/index.ts";
 
 const PREFIX_BYTES = 5;
 const noBytes = Buffer.alloc(0);
@@ -12,18 +12,25 @@ export function prefixOf(length: number): Uint8Array {
 }
 
 /** Joins the pieces of a body into messages. */
-export class MessageReader {
-  readonly #bytesMax: number;
+export abstract class DelimitedReader {
+  readonly #prefixBytes: number;
   /** Its first `#bytes` have arrived. */
   #buffer: Buffer = noBytes;
   #bytes = 0;
   /** Size of the next message with its prefix, or 0 until that is known. */
   #wanted = 0;
 
-  /** @param bytesMax of one message */
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+  /** @param prefixBytes precede each message, and aren't part of it */
+  constructor(prefixBytes: number) {
+    this.#prefixBytes = prefixBytes;
   }
+
+  /**
+   * Returns the size of the first message with its prefix, or 0 if that isn't known yet.
+   * @param bytes how much of `buffer` has arrived
+   * @throws GrpcError
+   */
+  protected abstract measure(buffer: Buffer, bytes: number): number;
 
   /** Bytes that have arrived and weren't taken yet. */
   get pendingBytes(): number {
@@ -43,10 +50,9 @@ export class MessageReader {
 
   /** Returns null until the next message is complete. @throws GrpcError */
   take(): Buffer | null {
-    if (this.#bytes < PREFIX_BYTES) return null;
-    this.#wanted ||= PREFIX_BYTES + this.#readLength();
-    if (this.#bytes < this.#wanted) return null;
-    const message = this.#buffer.subarray(PREFIX_BYTES, this.#wanted);
+    this.#wanted ||= this.measure(this.#buffer, this.#bytes);
+    if (this.#wanted === 0 || this.#bytes < this.#wanted) return null;
+    const message = this.#buffer.subarray(this.#prefixBytes, this.#wanted);
     this.#bytes -= this.#wanted;
     this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
     this.#wanted = 0;
@@ -66,14 +72,26 @@ export class MessageReader {
     if (this.#bytes > 0) this.#buffer.copy(resized, 0, 0, this.#bytes);
     this.#buffer = resized;
   }
+}
 
-  #readLength(): number {
-    if (this.#buffer[0] !== 0) {
+/** Reads gRPC's length-prefixed messages. */
+export class MessageReader extends DelimitedReader {
+  readonly #bytesMax: number;
+
+  /** @param bytesMax of one message */
+  constructor(bytesMax: number) {
+    super(PREFIX_BYTES);
+    this.#bytesMax = bytesMax;
+  }
+
+  protected override measure(buffer: Buffer, bytes: number): number {
+    if (bytes < PREFIX_BYTES) return 0;
+    if (buffer[0] !== 0) {
       const detail = "compressed messages aren't supported: use grpc-encoding identity";
       throw new GrpcError(statusCodes.unimplemented, detail);
     }
-    const length = this.#buffer.readUInt32BE(1);
-    if (length <= this.#bytesMax) return length;
-    throw new GrpcError(statusCodes.invalidArgument, "etcdserver: request is too large");
+    const length = buffer.readUInt32BE(1);
+    if (length <= this.#bytesMax) return PREFIX_BYTES + length;
+    throw etcdError(etcdErrors.tooLarge);
   }
 }

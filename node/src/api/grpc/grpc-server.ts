@@ -1,6 +1,7 @@
 /**
  * gRPC over HTTP/2. Each call is one stream: the path names the method, the body holds the
- * messages, and the trailers say how it ended.
+ * messages, and the trailers say how it ended. Other requests go to the JSON gateway (gateway/),
+ * whose calls differ only in their format.
  */
 import {
   ApiError,
@@ -11,8 +12,11 @@ import {
 } from "../../service/index.ts";
 import type { Call, Messages, Method, Methods } from "../rpc/index.ts";
 import { etcdError, etcdErrors, GrpcError, statusCodes, toGrpcError } from "../rpc/index.ts";
-import { CallStream, type Intake, OpenStreams } from "./call-stream.ts";
-import { encodeHeaders, type ServerStream } from "./http2/index.ts";
+import { type CallStream, GrpcCall, type Intake, OpenStreams } from "./call-stream.ts";
+import { type Exchange, toExchange } from "./gateway/exchange.ts";
+import { JsonCall } from "./gateway/json-call.ts";
+import { route } from "./gateway/routes.ts";
+import type { ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import { headerNames, NodeCall, type Shared } from "./node-call.ts";
 import { withReflection } from "./reflection.ts";
@@ -41,6 +45,10 @@ const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER
 const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
 /** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
 const STREAM_OVERHEAD_BYTES = 8 * 1024;
+/** Objects and fields of a comparison and of an operation in each branch, in JSON. */
+const JSON_PARTS_PER_OPERATION = 40;
+/** For any request but a transaction. */
+const JSON_PARTS_MIN = 256;
 
 /** What to use instead of etcd's unsupported methods, by path prefix. */
 const insteadOf: readonly (readonly [string, string])[] = [
@@ -49,12 +57,6 @@ const insteadOf: readonly (readonly [string, string])[] = [
   ["/etcdserverpb.Cluster/", "`kv members` shows, adds and removes members"],
   ["/etcdserverpb.Auth/", "Tokens and policies say who may do what"],
 ];
-
-const notGrpc = {
-  headers: encodeHeaders({ ":status": "415", "content-type": "text/plain" }),
-  body: Buffer.from("This port serves only gRPC. The HTTP API has a port of its own.\n"),
-  trailers: encodeHeaders({ "grpc-status": String(statusCodes.invalidArgument) }),
-};
 
 function unknownMethod(path: string): GrpcError {
   const instead = insteadOf.find(([start]) => path.startsWith(start))?.[1];
@@ -167,6 +169,7 @@ export class GrpcServer {
         return this.#hasBegun;
       },
       handle: (stream, origin) => this.#handle(stream, origin),
+      handleHttp1: (exchange, origin) => this.#handleJson(exchange, origin),
     });
   }
 
@@ -187,33 +190,57 @@ export class GrpcServer {
 
   #handle(stream: ServerStream, origin: Origin): CallStream | null {
     const { headers } = stream;
-    // Any website can make browsers send other types, with the visitor's client certificate.
-    const isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
+    // Browsers send this type to another site only after a preflight request, which fails.
+    if (headers.get("content-type")?.startsWith("application/grpc") !== true) {
+      return this.#handleJson(toExchange(stream), origin);
+    }
     const path = headers.get(":path") ?? "";
-    const method = isGrpc ? this.#methods.get(path) : undefined;
-    const messages = new CallStream(stream, this.#intakeOf(method), () =>
-      this.#open.close(messages),
-    );
+    const method = this.#methods.get(path);
+    const messages = new GrpcCall(stream, this.#intakeOf(method), () => this.#open.close(messages));
+    return this.#start(stream, messages, { path, method, origin }) ? messages : null;
+  }
+
+  #handleJson(exchange: Exchange, origin: Origin): CallStream {
+    const { service, limits } = this.#setup;
+    const target = route(exchange.headers, service);
+    const method = typeof target === "string" ? this.#methods.get(target) : undefined;
+    const operations = method?.mutates ? limits.batchOperationsMax : 0;
+    const partsMax = JSON_PARTS_MIN + JSON_PARTS_PER_OPERATION * operations;
+    const setup = { ...this.#intakeOf(method), method, partsMax, queue: service.scheduler.bodies };
+    const messages = new JsonCall(exchange, setup, () => this.#open.close(messages));
+    const isOpen =
+      typeof target === "string"
+        ? this.#start(exchange, messages, { path: target, method, origin })
+        : this.#open.open(messages, exchange.headers);
+    if (!isOpen) {
+      // The rejection isn't charged to the budget, so its connection can't collect any more.
+      origin.connection.drain();
+      messages.end(...etcdErrors.tooMany);
+    } else if (typeof target !== "string") messages.reply(target);
+    return messages;
+  }
+
+  /** Authenticates a call and starts its method. Returns false if there's no memory for it. */
+  #start(
+    stream: Pick<ServerStream, "headers" | "idleMsMax">,
+    messages: CallStream,
+    { path, method, origin }: Pick<Request, "path" | "method" | "origin">,
+  ): boolean {
+    const { headers } = stream;
     const isStream = method?.isStream === true;
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     const { identity, rejection } = identify(method, call);
     origin.connection.isAuthenticated ||= identity !== null;
     messages.owner = identity;
     call.owner = identity;
-    if (!this.#open.open(messages, headers)) return null;
-    if (!isGrpc) {
-      stream.respond(notGrpc.headers);
-      stream.write(notGrpc.body);
-      stream.end(notGrpc.trailers);
-      return messages;
-    }
+    if (!this.#open.open(messages, headers)) return false;
     if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
     const request = { path, method, origin, identity, rejection, needsLeader: call.needsLeader };
     this.#respond(messages, call, request).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a gRPC call failed unexpectedly");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
     });
-    return messages;
+    return true;
   }
 
   #intakeOf(method: Method | undefined): Intake {

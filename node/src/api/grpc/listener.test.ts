@@ -44,7 +44,7 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
     const session = connect(`${scheme}://127.0.0.1:${server.port}`, { ca: ca.cert });
     const headers = { ":method": "POST", "content-type": "text/plain" };
     const [response] = await once(session.request(headers).end().resume(), "response");
-    assert.equal(response[":status"], 415);
+    assert.equal(response[":status"], 404);
     session.close();
   }
 });

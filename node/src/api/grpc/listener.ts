@@ -1,4 +1,4 @@
-/** Accepts the connections of the API, with or without TLS, and speaks HTTP/2 on them. */
+/** Accepts the connections of the API, with or without TLS, and speaks HTTP/2 or HTTP/1.1 on them. */
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
@@ -11,7 +11,15 @@ import {
   contextOf,
   followCertificate,
 } from "../../tls/index.ts";
-import { Connection, FrameQueue, type ServerStream, type StreamListener } from "./http2/index.ts";
+import type { Exchange } from "./gateway/exchange.ts";
+import { Http1Server } from "./gateway/http1.ts";
+import {
+  Connection,
+  type ConnectionSetup,
+  FrameQueue,
+  type ServerStream,
+  type StreamListener,
+} from "./http2/index.ts";
 
 /** After this long without a packet, the system checks whether a client is still there. */
 const SILENT_MS = 30_000;
@@ -21,7 +29,7 @@ const TICK_MS = 1_000;
 export interface ListenerSetup {
   readonly limits: LimitsConfig;
   readonly timeouts: TimeoutsConfig;
-  /** null: plain HTTP/2. */
+  /** null: plaintext. */
   readonly certificate: CertificateSource | null;
   /** Ignored without a certificate. */
   readonly tlsMode: TlsMode;
@@ -39,6 +47,25 @@ interface Handler {
   readonly frames: TaskQueue;
   acceptsConnections(): boolean;
   handle(stream: ServerStream, origin: Origin): StreamListener | null;
+  handleHttp1(exchange: Exchange, origin: Origin): StreamListener;
+}
+
+type AnyConnection = Pick<Connection, "drain" | "tick" | "isAuthenticated">;
+
+/** The first two bytes of HTTP/1.1's methods. HTTP/2 begins with `PRI`. */
+const HTTP1_START = /^(GE|HE|PO|PU|PA|DE|OP)/;
+
+/** Calls `done` once the first bytes show the version of HTTP. They stay in the socket. */
+function detectVersion(socket: Socket, done: (isHttp1: boolean) => void): void {
+  let first = Buffer.alloc(0);
+  const onData = (bytes: Buffer): void => {
+    first = Buffer.concat([first, bytes]);
+    if (first.length < 2) return;
+    socket.pause().off("data", onData).unshift(first);
+    done(HTTP1_START.test(first.toString("latin1", 0, 2)));
+    socket.resume();
+  };
+  socket.on("data", onData);
 }
 
 function createSecureServer(setup: ListenerSetup, certificate: CertificateSource): Server {
@@ -46,7 +73,7 @@ function createSecureServer(setup: ListenerSetup, certificate: CertificateSource
   const context = contextOf(certificate);
   const server = createTlsServer({
     ...context,
-    ALPNProtocols: ["h2"],
+    ALPNProtocols: ["h2", "http/1.1", "http/1.0"],
     handshakeTimeout: headersMs,
     requestCert: context.ca !== undefined,
     // A client without a certificate may have a token.
@@ -64,13 +91,17 @@ export class Listener {
   readonly #server: Server;
   /** Includes those whose TLS handshake isn't over. */
   readonly #sockets = new Set<Socket>();
-  readonly #connections = new Set<Connection>();
+  readonly #connections = new Set<AnyConnection>();
+  /** Connections whose clients haven't sent anything yet. */
+  readonly #silent = new Set<Socket>();
+  readonly #http1: Http1Server;
   readonly #frameQueue: FrameQueue;
 
   constructor(setup: ListenerSetup, handler: Handler) {
     const { certificate, limits } = setup;
     this.#setup = setup;
     this.#handler = handler;
+    this.#http1 = new Http1Server(limits.headerBytesMax);
     this.#frameQueue = new FrameQueue(handler.frames);
     this.#server = certificate === null ? createServer() : createSecureServer(setup, certificate);
     this.#server.maxConnections = limits.connectionsMax;
@@ -96,6 +127,7 @@ export class Listener {
   async close(): Promise<void> {
     const closed = once(this.#server, "close");
     this.#server.close();
+    for (const socket of this.#silent) socket.destroy();
     for (const connection of this.#connections) connection.drain();
     const cut = setTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
@@ -122,30 +154,48 @@ export class Listener {
       cut();
       return;
     }
+    const timer = setTimeout(cut, this.#setup.timeouts.headersMs);
+    const stopWaiting = (): void => {
+      clearTimeout(timer);
+      this.#silent.delete(socket);
+    };
+    this.#silent.add(socket);
+    socket.on("end", cut).on("error", cut).once("close", stopWaiting);
+    detectVersion(socket, (isHttp1) => {
+      stopWaiting();
+      this.#open(socket, isHttp1);
+    });
+  }
+
+  #open(socket: Socket, isHttp1: boolean): void {
     const { limits, timeouts, certificate } = this.#setup;
-    const connection: Connection = new Connection(socket, {
+    const handler = this.#handler;
+    const setup = {
       headerBytesMax: limits.headerBytesMax,
       headerNames: this.#handler.headerNames,
       frameQueue: this.#frameQueue,
       prefaceMs: timeouts.headersMs,
       keepAliveMs: timeouts.keepAliveMs || Number.POSITIVE_INFINITY,
       stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,
-      handle: (stream) => this.#handler.handle(stream, origin),
-    });
+    };
+    const connection: AnyConnection = isHttp1
+      ? this.#http1.serve(socket, { ...setup, handle: (one) => handler.handleHttp1(one, origin) })
+      : serveHttp2(socket, { ...setup, handle: (one) => handler.handle(one, origin) });
     const origin: Origin = {
       peer: { remoteAddress: socket.remoteAddress },
       certificate: certificateOf(socket, certificate),
       connection,
     };
     this.#connections.add(connection);
-    socket.on("data", (bytes: Buffer) => connection.receive(bytes));
-    socket
-      .on("drain", () => connection.drained())
-      .on("end", cut)
-      .on("error", cut);
-    socket.once("close", () => {
-      this.#connections.delete(connection);
-      connection.closed();
-    });
+    socket.once("close", () => this.#connections.delete(connection));
   }
+}
+
+function serveHttp2(socket: Socket, setup: ConnectionSetup): Connection {
+  const connection = new Connection(socket, setup);
+  socket
+    .on("data", (bytes: Buffer) => connection.receive(bytes))
+    .on("drain", () => connection.drained())
+    .once("close", () => connection.closed());
+  return connection;
 }

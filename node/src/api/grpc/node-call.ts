@@ -12,6 +12,10 @@ export const headerNames: ReadonlySet<string> = new Set([
   "authorization",
   "grpc-timeout",
   "hasleader",
+  // For the JSON gateway.
+  "grpc-metadata-token",
+  "grpc-metadata-hasleader",
+  "origin",
 ]);
 
 const unitsMs: Readonly<Record<string, number>> = {
@@ -31,7 +35,7 @@ function readTimeout(headers: RequestHeaders): number | null {
 
 /** Clients of etcd send a bare token. Others send it as HTTP clients do. */
 function authorizationOf(headers: RequestHeaders): string | undefined {
-  const token = headers.get("token");
+  const token = headers.get("token") ?? headers.get("grpc-metadata-token");
   if (token) return `Bearer ${token}`;
   const authorization = headers.get("authorization");
   if (authorization === undefined || /^bearer /i.test(authorization)) return authorization;
@@ -73,7 +77,8 @@ export class NodeCall implements Call {
     this.portDistance = shared.portDistance;
     this.peer = origin.peer;
     this.client = client;
-    this.needsLeader = headers.get("hasleader") === "true";
+    this.needsLeader =
+      (headers.get("hasleader") ?? headers.get("grpc-metadata-hasleader")) === "true";
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
     this.#origin = origin;
     this.#authorization = authorizationOf(headers);

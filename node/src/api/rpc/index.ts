@@ -3,6 +3,14 @@
  * composition root hands a table of methods to a transport, so neither imports the other.
  */
 
-export type { Call, Client, Messages, Method, Methods } from "./method.ts";
-export { callerOf, streaming, unary } from "./method.ts";
-export { etcdError, etcdErrors, GrpcError, hasLeft, statusCodes, toGrpcError } from "./status.ts";
+export type { Call, Client, Messages, Meter, Method, Methods } from "./method.ts";
+export { callerOf, ETCD_VERSION, streaming, unary } from "./method.ts";
+export {
+  describeStatus,
+  etcdError,
+  etcdErrors,
+  GrpcError,
+  hasLeft,
+  statusCodes,
+  toGrpcError,
+} from "./status.ts";

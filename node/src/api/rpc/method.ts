@@ -11,6 +11,17 @@ import {
 } from "../../service/index.ts";
 import { GrpcError, statusCodes } from "./status.ts";
 
+/** The version of etcd that a node reports. Clients choose features by it. */
+export const ETCD_VERSION = "3.7.0";
+
+/** Measures a response in its client's format, which may be JSON. */
+export interface Meter {
+  /** Takes the same parts as `Client.write`, one at a time. */
+  add(part: Uint8Array): Promise<void>;
+  /** In bytes. */
+  total(): number;
+}
+
 /** The stream of a call. */
 export interface Client {
   /** The client has left, or was cut off. */
@@ -18,8 +29,13 @@ export interface Client {
   destroy(): unknown;
   /** Resolves when the client has left, or when this node has ended the call. */
   whenClosed(): Promise<void>;
-  /** Begins a response whose bytes follow in any number of writes. */
-  beginMessage(bytes: number): void;
+  createMeter(): Meter;
+  /**
+   * Begins a response whose bytes follow in any number of writes. Each field must come once, and
+   * the items of a repeated field must be adjacent.
+   * @param wireBytes the total of a meter. Streams need it to send the response as one HTTP chunk.
+   */
+  beginMessage(bytes: number, wireBytes?: number): void;
   /** Returns a promise to wait for if the client doesn't keep up. */
   write(part: Uint8Array): Promise<void> | undefined;
 }

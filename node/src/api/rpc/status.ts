@@ -65,6 +65,9 @@ type Named =
   | "leaseProvided"
   | "authFailed"
   | "memberNotFound"
+  | "noUser"
+  | "tooLarge"
+  | "tooMany"
   | "noLeader";
 
 /** The status and text of errors that methods raise themselves (etcd's rpctypes/error.go). */
@@ -76,6 +79,9 @@ export const etcdErrors: Readonly<Record<Named, Row>> = {
   leaseProvided: [invalidArgument, "etcdserver: lease is provided"],
   authFailed: [invalidArgument, "etcdserver: authentication failed, invalid user ID or password"],
   memberNotFound: [notFound, "etcdserver: member not found"],
+  noUser: [invalidArgument, "etcdserver: user name is empty"],
+  tooLarge,
+  tooMany,
   noLeader,
 };
 
@@ -96,7 +102,7 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   LIMIT_REACHED: tooMany,
   MEMBER_NOT_FOUND: etcdErrors.memberNotFound,
   // A client without a token tries `invalid auth token` a hundred times.
-  UNAUTHENTICATED: [invalidArgument, "etcdserver: user name is empty"],
+  UNAUTHENTICATED: etcdErrors.noUser,
   TOKEN_INVALID: invalidToken,
   TOKEN_EXPIRED: invalidToken,
   TOKEN_NOT_YET_VALID: invalidToken,
@@ -137,4 +143,10 @@ function fromApi({ code, message }: ApiError): GrpcError {
 /** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
 export function toGrpcError(error: unknown, mutates: boolean): GrpcError {
   return error instanceof GrpcError ? error : fromApi(toApiError(error, mutates));
+}
+
+/** Formats an error as grpc-go does. etcd reports why it rejected a watch in this form. */
+export function describeStatus({ status, message }: Pick<GrpcError, "status" | "message">): string {
+  const [name = "unknown"] = Object.entries(statusCodes).find(([, one]) => one === status) ?? [];
+  return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`;
 }

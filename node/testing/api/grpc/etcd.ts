@@ -120,7 +120,7 @@ export function makeServer({ setup }: Api): GrpcServer {
     timeouts,
     metrics,
     log,
-    certificate: null,
+    certificate: setup.certificate,
     tlsMode,
     portDistance: 2379 - 5000,
   });

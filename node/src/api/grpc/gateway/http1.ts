@@ -1,0 +1,204 @@
+/** HTTP/1.1 on the gRPC port: node:http parses it, under the time limits of HTTP/2 connections. */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import {
+  type ConnectionSetup,
+  type RequestHeaders,
+  type StreamListener,
+  WAITING_BYTES_MAX,
+} from "../http2/index.ts";
+import type { Exchange } from "./exchange.ts";
+
+/** Pipelined requests that can wait for their turn. They aren't charged to the memory budget. */
+export const PIPELINED_MAX = 8;
+
+interface Http1Setup extends Omit<ConnectionSetup, "handle" | "frameQueue"> {
+  /** Must not throw. */
+  readonly handle: (exchange: Exchange) => StreamListener;
+}
+
+function toHeaders(request: IncomingMessage, names: ReadonlySet<string>): RequestHeaders {
+  const headers = new Map([
+    [":method", request.method ?? ""],
+    [":path", request.url ?? ""],
+  ]);
+  for (const name of names) {
+    const value = request.headers[name];
+    if (typeof value === "string") headers.set(name, value);
+  }
+  return headers;
+}
+
+class Http1Exchange implements Exchange {
+  readonly headers: RequestHeaders;
+  idleMsMax: number;
+  readonly #response: ServerResponse;
+  readonly #setup: Http1Setup;
+  #listener: StreamListener | null = null;
+  #idleMs = 0;
+  #isChunked = false;
+  /** What is left of the current chunk. */
+  #chunkBytes = 0;
+
+  constructor(response: ServerResponse, setup: Http1Setup) {
+    this.headers = toHeaders(response.req, setup.headerNames);
+    this.idleMsMax = setup.stalledMs;
+    this.#response = response;
+    this.#setup = setup;
+  }
+
+  get isFull(): boolean {
+    return this.#isOpen && this.#response.writableLength > WAITING_BYTES_MAX;
+  }
+
+  get #isOpen(): boolean {
+    return !this.#response.writableEnded && !this.#response.destroyed;
+  }
+
+  start(): void {
+    const request = this.#response.req;
+    const listener = this.#setup.handle(this);
+    this.#listener = listener;
+    this.#response.once("close", () => listener.closed());
+    request.once("end", () => listener.ended());
+    request.on("data", (piece: Buffer) => {
+      if (!this.#isOpen) return;
+      this.#idleMs = 0;
+      request.pause();
+      listener.received(piece);
+    });
+  }
+
+  /** Asks the client to close the connection, unless the response has begun. */
+  makeLast(): void {
+    this.#response.shouldKeepAlive = false;
+  }
+
+  requestMore(): void {
+    this.#response.req.resume();
+  }
+
+  respond(status: number, headers: Readonly<Record<string, string>>): void {
+    if (!this.#isOpen) return;
+    this.#response.writeHead(status, headers);
+    // node:http would make a chunk of each write, so a message would have to be in memory at once.
+    this.#isChunked = this.#response.chunkedEncoding;
+    this.#response.chunkedEncoding = false;
+  }
+
+  beginChunk(bytes: number): void {
+    this.#chunkBytes = bytes;
+    if (this.#isChunked) this.#write(`${bytes.toString(16)}\r\n`);
+  }
+
+  write(piece: Uint8Array): void {
+    if (piece.length === 0) return;
+    if (this.#chunkBytes === 0) this.beginChunk(piece.length);
+    this.#chunkBytes -= piece.length;
+    if (this.#chunkBytes < 0) throw new Error("a chunk is longer than it was announced");
+    this.#write(piece);
+    if (this.#isChunked && this.#chunkBytes === 0) this.#write("\r\n");
+  }
+
+  end(): void {
+    if (!this.#isOpen) return;
+    [this.#idleMs, this.idleMsMax] = [0, this.#setup.stalledMs];
+    this.#response.end(this.#isChunked ? "0\r\n\r\n" : "");
+    // Many clients read the response only after they have sent the whole request.
+    this.requestMore();
+  }
+
+  abort(): void {
+    this.#response.destroy();
+  }
+
+  tick(elapsedMs: number): void {
+    if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
+    else this.abort();
+  }
+
+  #write(piece: Uint8Array | string): void {
+    if (this.#isOpen) this.#response.write(piece, this.#written);
+  }
+
+  readonly #written = (): void => {
+    this.#idleMs = 0;
+    if (!this.isFull) this.#listener?.drained();
+  };
+}
+
+/** Serves the requests of a connection one at a time (RFC 9112 §9.3.2). */
+export class Http1Connection {
+  isAuthenticated = false;
+  readonly #socket: Socket;
+  readonly #setup: Http1Setup;
+  /** The first one is being served. */
+  readonly #exchanges: Http1Exchange[] = [];
+  #isDraining = false;
+  #idleMs = 0;
+  #idleMsMax: number;
+
+  constructor(socket: Socket, setup: Http1Setup) {
+    this.#socket = socket;
+    this.#setup = setup;
+    this.#idleMsMax = setup.prefaceMs;
+  }
+
+  /**
+   * Ends the connection with its next response, or after a whole tick without a request. HTTP/1.1
+   * has no GOAWAY, so closing it at once could leave the outcome of a request unknown.
+   */
+  drain(): void {
+    this.#isDraining = true;
+    this.#exchanges[0]?.makeLast();
+  }
+
+  tick(elapsedMs: number): void {
+    const [current] = this.#exchanges;
+    const idleMsMax = this.#isDraining ? elapsedMs : this.#idleMsMax;
+    if (current !== undefined) current.tick(elapsedMs);
+    else if (this.#idleMs < idleMsMax) this.#idleMs += elapsedMs;
+    else this.#socket.destroy();
+  }
+
+  enqueue(response: ServerResponse): void {
+    if (this.#exchanges.length > PIPELINED_MAX) {
+      this.#socket.destroy();
+      return;
+    }
+    response.once("close", () => {
+      this.#exchanges.shift();
+      this.#startNext();
+    });
+    if (this.#exchanges.push(new Http1Exchange(response, this.#setup)) === 1) this.#startNext();
+  }
+
+  #startNext(): void {
+    [this.#idleMs, this.#idleMsMax] = [0, this.#setup.keepAliveMs];
+    if (this.#isDraining) this.#exchanges[0]?.makeLast();
+    if (this.#socket.writable) this.#exchanges[0]?.start();
+  }
+}
+
+/** Serves sockets that another server has accepted. */
+export class Http1Server {
+  readonly #server: Server;
+  readonly #connections = new WeakMap<Socket, Http1Connection>();
+
+  constructor(headerBytesMax: number) {
+    const options = { maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 };
+    this.#server = createServer(options, ({ socket }, response) =>
+      this.#connections.get(socket)?.enqueue(response),
+    );
+  }
+
+  serve(socket: Socket, setup: Http1Setup): Http1Connection {
+    const connection = new Http1Connection(socket, setup);
+    this.#connections.set(socket, connection);
+    this.#server.emit("connection", socket);
+    // With a listener, node:http reads from the stream instead of its handle. That keeps bytes that
+    // were already read in order, and avoids findings/node-https-paused-parser.sh.
+    socket.on("data", () => undefined);
+    return connection;
+  }
+}
