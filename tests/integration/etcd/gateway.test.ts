@@ -110,6 +110,8 @@ function normalize(text: string, varying: readonly string[]): unknown {
   if (!text.startsWith("{")) return text;
   return JSON.parse(text, (field, value) => {
     if (olderFields.includes(field) && typeof value !== "object") return undefined;
+    // etcd's headers inside a transaction have only the revision.
+    if (field.startsWith("response_")) return { ...value, header: value.header.revision };
     const varies = ["cluster_id", "member_id", "raft_term", ...varying].includes(field);
     return varies ? typeof value : value;
   });

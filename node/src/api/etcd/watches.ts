@@ -26,6 +26,7 @@ import {
   hasLeft,
   type Methods,
   streaming,
+  toCancelReason,
   toGrpcError,
 } from "../rpc/index.ts";
 import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
@@ -57,9 +58,6 @@ const endsWatch: ReadonlySet<string> = new Set([
   "KEY_TOO_LARGE",
   "RANGE_TOO_LARGE",
 ]);
-
-/** Another node can open the watch. Clients only try there if the whole stream ends. */
-const endsStream: ReadonlySet<string> = new Set(["SHUTTING_DOWN", "STALENESS_EXCEEDED"]);
 
 const blank = {
   created: false,
@@ -199,8 +197,7 @@ class WatchCall {
         .finally(() => this.#deliveries.delete(delivery));
       this.#deliveries.add(delivery);
     } catch (error) {
-      if (!(error instanceof ApiError && !endsStream.has(error.code))) throw error;
-      await this.#reject(toGrpcError(error, false).message);
+      await this.#reject(toCancelReason(error));
     }
   }
 
@@ -222,7 +219,7 @@ class WatchCall {
       const isCompacted = error.code === "REVISION_COMPACTED";
       await this.#cancel(id, {
         compactRevision: isCompacted ? BigInt(error.extras.revision ?? 0) : 0n,
-        cancelReason: toGrpcError(error, false).message,
+        cancelReason: isCompacted ? "" : toGrpcError(error, false).message,
       });
     }
   }
@@ -293,15 +290,19 @@ class WatchCall {
     const first = WatchResponse.encode(head);
     const measured: { readonly change: Change; readonly bytes: number }[] = [];
     let total = first.length;
+    const meter = client.createMeter();
+    await meter.add(first);
     for (const change of changes) {
-      const bytes = (await encode(change)).length;
+      const part = await encode(change);
+      const bytes = part.length;
+      await meter.add(part);
       measured.push({ change, bytes });
       total += bytes;
       if (total <= MESSAGE_BYTES_MAX) continue;
       const why = `revision ${change.revision} has over 2 GiB of events: watch it with fragments`;
       throw new ApiError("RANGE_TOO_LARGE", why);
     }
-    client.beginMessage(total);
+    client.beginMessage(total, meter.total());
     try {
       await client.write(first);
       for (const { change, bytes } of measured) {

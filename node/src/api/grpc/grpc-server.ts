@@ -9,9 +9,17 @@ import {
   type Identity,
   limitErrorLines,
   type Service,
+  toApiError,
 } from "../../service/index.ts";
 import type { Call, Messages, Method, Methods } from "../rpc/index.ts";
-import { etcdError, etcdErrors, GrpcError, statusCodes, toGrpcError } from "../rpc/index.ts";
+import {
+  etcdError,
+  etcdErrors,
+  GrpcError,
+  statusCodes,
+  toGrpcError,
+  toStreamError,
+} from "../rpc/index.ts";
 import { type CallStream, GrpcCall, type Intake, OpenStreams } from "./call-stream.ts";
 import { type Exchange, toExchange } from "./gateway/exchange.ts";
 import { JsonCall } from "./gateway/json-call.ts";
@@ -166,7 +174,8 @@ export class GrpcServer {
       // As with etcd: clients send a share of their calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
-        return this.#hasBegun;
+        // Patroni changes nodes only when it can't connect, and a removed etcd member exits.
+        return this.#hasBegun && !["removed", "corrupt"].includes(service.facts.phase());
       },
       handle: (stream, origin) => this.#handle(stream, origin),
       handleHttp1: (exchange, origin) => this.#handleJson(exchange, origin),
@@ -283,16 +292,24 @@ export class GrpcServer {
     return needsLeader && this.#setup.service.freshness.isLeaderless;
   }
 
+  #statusOf(error: ApiError, request: Request): GrpcError {
+    const { method, needsLeader } = request;
+    if (error.code === "STALENESS_EXCEEDED" && this.#lacksLeader(request)) {
+      return etcdError(etcdErrors.noLeader);
+    }
+    const mutates = method?.mutates === true;
+    return method?.isStream && !mutates
+      ? toStreamError(error, needsLeader)
+      : toGrpcError(error, mutates);
+  }
+
   /** Ends a call that has failed. Returns the code for the metrics. */
-  #reject(error: unknown, messages: CallStream, request: Request): string {
+  #reject(cause: unknown, messages: CallStream, request: Request): string {
     const { path, method, origin } = request;
-    const isStale = error instanceof ApiError && error.code === "STALENESS_EXCEEDED";
-    const { status, message } =
-      isStale && this.#lacksLeader(request)
-        ? etcdError(etcdErrors.noLeader)
-        : toGrpcError(error, method?.mutates === true);
+    const error = cause instanceof GrpcError ? cause : toApiError(cause, method?.mutates === true);
+    const { status, message } = error instanceof ApiError ? this.#statusOf(error, request) : error;
     const code = error instanceof ApiError ? error.code : `GRPC_${status}`;
-    if (status === statusCodes.internal) this.#setup.log.error({ err: error }, `${path} failed`);
+    if (status === statusCodes.internal) this.#setup.log.error({ err: cause }, `${path} failed`);
     // Clients look for another node only when their connection ends.
     if (servesNothing.has(code)) origin.connection.drain();
     const delay = error instanceof ApiError ? error.extras.delay : undefined;

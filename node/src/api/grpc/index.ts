@@ -1,3 +1,3 @@
-/** A gRPC server. It serves the methods that it's given, with reflection and etcd's JSON gateway. */
+/** A gRPC server for the methods that it's given, with reflection and etcd's JSON gateway. */
 
 export { GrpcServer } from "./grpc-server.ts";

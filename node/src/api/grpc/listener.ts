@@ -1,4 +1,4 @@
-/** Accepts the connections of the API, with or without TLS, and speaks HTTP/2 or HTTP/1.1 on them. */
+/** Accepts connections, with or without TLS, and speaks HTTP/2 or HTTP/1.1 on them. */
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";

@@ -12,5 +12,7 @@ export {
   GrpcError,
   hasLeft,
   statusCodes,
+  toCancelReason,
   toGrpcError,
+  toStreamError,
 } from "./status.ts";

@@ -1,9 +1,12 @@
 /**
  * Errors as etcd's clients expect them. They compare texts, so these are etcd's, letter by letter.
  * An error that etcd doesn't have keeps our own code and text.
+ *
+ * A status is chosen by what clients do next (retry.go and `isHaltErr` in etcd's client/v3).
+ * docs/etcd.md has the table.
  */
-import type { ErrorCode } from "@kvcluster/protocol";
-import { type ApiError, toApiError } from "../../service/index.ts";
+import { type ErrorCode, errorInfo } from "@kvcluster/protocol";
+import { ApiError, toApiError } from "../../service/index.ts";
 
 /** gRPC's status codes (https://grpc.io/docs/guides/status-codes/). */
 export const statusCodes = {
@@ -114,15 +117,19 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   STARTING: stopped,
   NOT_BOOTSTRAPPED: stopped,
   REMOVED: stopped,
-  CORRUPT: corrupt,
   VALUE_UNREADABLE: corrupt,
 };
 
-/** For errors that keep their own text. After UNAVAILABLE, clients resume watches elsewhere. */
-const ownStatuses: Partial<Record<ErrorCode, number>> = {
-  INTERNAL: statusCodes.internal,
-  STALENESS_EXCEEDED: unavailable,
-};
+/**
+ * For errors with their own text. Clients try another node only after UNAVAILABLE. That includes
+ * CORRUPT, which concerns one node, while etcd's DATA_LOSS is an alarm of the whole cluster.
+ */
+function ownStatusOf(code: ErrorCode): number {
+  const { retryable, status } = errorInfo(code);
+  if (retryable) return unavailable;
+  if (code === "INTERNAL") return statusCodes.internal;
+  return status === 400 ? invalidArgument : failedPrecondition;
+}
 
 /** Stops the work for a client that has disconnected. It's never sent. */
 export function hasLeft(): GrpcError {
@@ -134,10 +141,13 @@ export function etcdError([status, text]: Row): GrpcError {
   return new GrpcError(status, text);
 }
 
-function fromApi({ code, message }: ApiError): GrpcError {
-  const row = rows[code];
-  if (row !== undefined) return etcdError(row);
-  return new GrpcError(ownStatuses[code] ?? failedPrecondition, `kvcluster: ${code}: ${message}`);
+function withOwnText({ code, message }: ApiError): GrpcError {
+  return new GrpcError(ownStatusOf(code), `kvcluster: ${code}: ${message}`);
+}
+
+function fromApi(error: ApiError): GrpcError {
+  const row = rows[error.code];
+  return row === undefined ? withOwnText(error) : etcdError(row);
 }
 
 /** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
@@ -149,4 +159,27 @@ export function toGrpcError(error: unknown, mutates: boolean): GrpcError {
 export function describeStatus({ status, message }: Pick<GrpcError, "status" | "message">): string {
   const [name = "unknown"] = Object.entries(statusCodes).find(([, one]) => one === status) ?? [];
   return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`;
+}
+
+/**
+ * Converts the error of a watch, keepalive or observe stream. After `no leader` or `too many
+ * requests`, Go's client closes all watches of the stream instead of resuming them.
+ * @param needsLeader the client has asked for `no leader`
+ */
+export function toStreamError(error: ApiError, needsLeader: boolean): GrpcError {
+  const row = rows[error.code];
+  const wouldHalt = row === tooMany || (row === noLeader && !needsLeader);
+  return wouldHalt ? withOwnText(error) : fromApi(error);
+}
+
+/**
+ * Returns the `cancel_reason` of a watch that couldn't be created. Clients never retry it.
+ * @throws the error itself if a retry may succeed, so that it ends the whole stream
+ */
+export function toCancelReason(error: unknown): string {
+  if (!(error instanceof ApiError)) throw error;
+  const rejection = fromApi(error);
+  if (rejection.status === unavailable) throw error;
+  const concernsAccess = [401, 403].includes(errorInfo(error.code).status);
+  return concernsAccess ? describeStatus(rejection) : rejection.message;
 }

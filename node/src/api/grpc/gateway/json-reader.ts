@@ -85,7 +85,7 @@ function parseInteger(text: string): bigint | null {
   return digits % scale === 0n ? digits / scale : null;
 }
 
-/** Reads integers from their source text: lease IDs have 19 digits, and a double would round them. */
+/** Reads integers from their source text: a double would round a lease ID of 19 digits. */
 function revive(_: string, value: unknown, context?: { readonly source: string }): unknown {
   return typeof value === "number" ? (parseInteger(context?.source ?? "") ?? value) : value;
 }
@@ -111,7 +111,7 @@ function toEnum(value: unknown, field: JsonField): number {
   throw invalidJson(`${field.protoName} must be one of ${Object.keys(values).join(", ")}`);
 }
 
-/** Accepts both alphabets, with or without padding. `Buffer` alone would skip invalid characters. */
+/** Accepts both alphabets, with or without padding. `Buffer` would skip invalid characters. */
 function toBytes(value: unknown, field: JsonField): Uint8Array {
   if (typeof value !== "string") throw invalidValue(field);
   const padding = Number(value.endsWith("=")) + Number(value.endsWith("=="));

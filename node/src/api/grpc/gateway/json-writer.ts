@@ -27,8 +27,8 @@ function beginValue({ written }: OpenMessage, field: JsonField): string {
   if (last === field && field.isRepeated) return ",";
   if (written.includes(field)) throw new Error(`a response has ${field.name} in two places`);
   written.push(field);
-  const separator = last?.isRepeated ? "]," : ",";
-  return `${last === undefined ? "" : separator}"${field.protoName}":${field.isRepeated ? "[" : ""}`;
+  const comma = last?.isRepeated ? "]," : ",";
+  return `${last === undefined ? "" : comma}"${field.protoName}":${field.isRepeated ? "[" : ""}`;
 }
 
 /** Converts one message. Its input can be split anywhere. */

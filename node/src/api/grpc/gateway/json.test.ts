@@ -45,7 +45,8 @@ function sample(codec: object, variant: number, depth: number): object {
 function convert(codec: object, bytes: Uint8Array, step: number): unknown {
   const writer = new JsonWriter(codec);
   let json = "";
-  for (let at = 0; at < bytes.length; at += step) json += writer.push(bytes.subarray(at, at + step));
+  for (let at = 0; at < bytes.length; at += step)
+    json += writer.push(bytes.subarray(at, at + step));
   return JSON.parse(json + writer.closing);
 }
 
