@@ -91,6 +91,7 @@ test("a client that never closes its connection doesn't keep a node", BOUNDED, a
   const etcd = await makeEtcd("--timeouts.shutdownGraceMs=100");
   const port = Number(etcd.address.split(":")[1]);
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
   await once(socket.resume(), "data");
   await etcd[Symbol.asyncDispose]();
   socket.destroy();
