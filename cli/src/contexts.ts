@@ -20,6 +20,7 @@ export const contextFields = [
   "endpoints",
   "tokenFile",
   "secretFile",
+  "passwordFile",
   "user",
   "caFile",
   "certFile",

@@ -65,6 +65,7 @@ const byCode: Readonly<Record<string, ExitCode>> = {
   TOKEN_INVALID: exitCodes.notAllowed,
   TOKEN_EXPIRED: exitCodes.notAllowed,
   TOKEN_NOT_YET_VALID: exitCodes.notAllowed,
+  LOGIN_FAILED: exitCodes.notAllowed,
   FORBIDDEN: exitCodes.notAllowed,
   CREDENTIALS: exitCodes.notAllowed,
 };

@@ -48,6 +48,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     logout: "sign out",
     "can-i": "check a permission",
     token: "create a token from the secret",
+    users: "manage users and their passwords",
     completion: "set up shell completion",
   },
 };

@@ -17,6 +17,7 @@ import {
   addCopyEtcdCommand,
   addPeerCertsCommand,
   addShellCommand,
+  addUsersCommands,
 } from "./commands/lazy.ts";
 import { addLeaseCommands } from "./commands/lease.ts";
 import { addLockCommands, assertSeparated } from "./commands/lock.ts";
@@ -84,7 +85,8 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
     .addOption(new Option("--token <token>").hideHelp())
     .option("--token-file <file>", "file that contains the token")
     .option("--secret-file <file>", "the cluster's secret, instead of a token")
-    .option("--user <name>", "subject of the token that is created from the secret")
+    .option("--password-file <file>", "file that contains the password of --user")
+    .option("--user <name>", "user to log in as, or the subject for --secret-file")
     .option("--ca-file <file>", "CA certificates to trust, PEM")
     .option("--cert-file <file>", "certificate of this client, PEM")
     .option("--key-file <file>", "private key of the certificate, PEM")
@@ -92,6 +94,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   withOutput(program, streams, isJson);
   addStoreCommands(program, streams);
   addTokenCommand(program, streams);
+  addUsersCommands(program, streams);
   addPeerCertsCommand(program, streams);
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);

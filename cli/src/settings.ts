@@ -13,6 +13,7 @@ export interface GlobalFlags {
   readonly token?: string;
   readonly tokenFile?: string;
   readonly secretFile?: string;
+  readonly passwordFile?: string;
   readonly user?: string;
   readonly caFile?: string;
   readonly certFile?: string;
@@ -50,7 +51,9 @@ Environment (flags override it, and it overrides the current context):
   KV_TOKEN_FILE    a file with the token, read again when it changes
                    (default: .data/token of a local cluster, when it exists)
   KV_SECRET_FILE   the cluster's HS256 secret, to create short-lived tokens
-  KV_USER          the subject of such a token (default "${DEFAULT_USER}")
+  KV_USER          the subject of such a token (default "${DEFAULT_USER}"), or a user
+  KV_PASSWORD      the user's password
+  KV_PASSWORD_FILE a file with the password
   KV_CA_FILE       CA certificates to trust, PEM
                    (default: .data/ca.pem of a local cluster, when it exists)
   KV_CERT_FILE     this client's certificate, PEM, for nodes that require one
@@ -66,7 +69,7 @@ export function dataDir(env: Environment): string {
 }
 
 const CONNECTION =
-  /^KV_(CONTEXT|ENDPOINTS|TOKEN|TOKEN_FILE|SECRET_FILE|USER|CA_FILE|CERT_FILE|KEY_FILE)$/;
+  /^KV_(CONTEXT|ENDPOINTS|TOKEN|PASSWORD|USER|(TOKEN|PASSWORD|SECRET|CA|CERT|KEY)_FILE)$/;
 
 /** A named context is meant as a whole: what a shell has set for another cluster isn't mixed in. */
 function environmentFor(flags: GlobalFlags, env: Environment): Environment {
@@ -99,21 +102,44 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
         "set KV_TOKEN or use --token-file",
     );
   }
-  if (flags.tokenFile !== undefined && flags.secretFile !== undefined) {
-    throw new UsageError("--token-file and --secret-file are mutually exclusive");
+  const { tokenFile, secretFile, passwordFile } = flags;
+  if ([passwordFile, tokenFile, secretFile].filter((file) => file !== undefined).length > 1) {
+    throw new UsageError("--password-file, --token-file and --secret-file are mutually exclusive");
   }
-  const user = flags.user ?? env["KV_USER"] ?? context?.user ?? DEFAULT_USER;
-  if (flags.tokenFile !== undefined) return { tokenFile: flags.tokenFile };
-  if (flags.secretFile !== undefined) return mintedBy(flags.secretFile, user);
-  if (env["KV_TOKEN"] !== undefined) return { token: env["KV_TOKEN"] };
-  if (env["KV_TOKEN_FILE"] !== undefined) return { tokenFile: env["KV_TOKEN_FILE"] };
-  if (env["KV_SECRET_FILE"] !== undefined) return mintedBy(env["KV_SECRET_FILE"], user);
-  if (context?.tokenFile !== undefined) return { tokenFile: context.tokenFile };
-  if (context?.secretFile !== undefined) return mintedBy(context.secretFile, user);
+  const user = flags.user ?? env["KV_USER"] ?? context?.user;
+  const variables = {
+    token: env["KV_TOKEN"],
+    tokenFile: env["KV_TOKEN_FILE"],
+    secretFile: env["KV_SECRET_FILE"],
+    password: env["KV_PASSWORD"],
+    passwordFile: env["KV_PASSWORD_FILE"],
+  };
+  const auth = authOf(flags, user) ?? authOf(variables, user) ?? authOf(context ?? {}, user);
+  if (auth !== null) return auth;
   if (context?.issuer !== undefined) return signedInTo(currentContext(flags, env) ?? "", env);
   if (context !== null) return null;
   const local = join(dataDir(env), "token");
   return existsSync(local) ? { tokenFile: local } : null;
+}
+
+type CredentialName = "token" | "tokenFile" | "secretFile" | "password" | "passwordFile";
+
+/** A password comes first: a shell often has an administrator's KV_TOKEN as well. */
+function authOf(
+  source: Readonly<Partial<Record<CredentialName, string | undefined>>>,
+  user: string | undefined,
+): Auth | null {
+  const { token, tokenFile, secretFile, password, passwordFile } = source;
+  if (password !== undefined) return { user: requireUser(user), password };
+  if (passwordFile !== undefined) return { user: requireUser(user), passwordFile };
+  if (token !== undefined) return { token };
+  if (tokenFile !== undefined) return { tokenFile };
+  return secretFile === undefined ? null : mintedBy(secretFile, user ?? DEFAULT_USER);
+}
+
+function requireUser(user: string | undefined): string {
+  if (user === undefined) throw new UsageError("a password needs a name: set --user or KV_USER");
+  return user;
 }
 
 /** Tokens of `kv login`. What renews them isn't loaded before it's needed. */

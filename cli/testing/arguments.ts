@@ -129,6 +129,8 @@ const backup = join(directory, "backup");
 mkdirSync(join(directory, "config"));
 const configEnv = { KV_CONFIG: join(directory, "config/contexts.json") };
 
+const policies = ["--file", slot("name", join(directory, "config/policies.yaml"))];
+
 /** The same for commands that work on files and talk to no node. */
 export const localCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   token: [
@@ -153,6 +155,11 @@ export const localCommands: Readonly<Record<string, readonly (readonly unknown[]
   logout: [["--context", slot("name", "prod")]],
   "context remove": [[slot("name", "prod")]],
   "copy-etcd": [[slot("name", "http://127.0.0.1:1"), slot("name", "http://127.0.0.1:2")]],
+  "users add": [[...policies, "--prefix", key, "--verbs", slot("verb", "read"), member]],
+  "users rotate": [[...policies, member]],
+  "users retire": [[...policies, member]],
+  "users remove": [[...policies, member]],
+  "users list": [policies],
   "audit verify": [[file]],
   "peer-certs": [["--dir", slot("name", join(directory, "config/peers")), "--ttl", count, member]],
 };

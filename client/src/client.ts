@@ -54,6 +54,7 @@ import {
 import type { HttpResponse } from "./http/exchange.ts";
 import { LeaderTracker } from "./leader-tracker.ts";
 import { grantLease, Lease, type LeaseOptions, Leases } from "./lease.ts";
+import { logIn } from "./login.ts";
 import {
   type CallOptions,
   type ClientLimits,
@@ -136,7 +137,7 @@ export class KVStoreClient implements AsyncDisposable {
     this.#limits = limits;
     this.#createAgent = (settings) => createAgent(settings, checkTls(options.tls), options.connect);
     this.#picker = new Picker(urls, defaultPickerSettings, clock);
-    this.#tokens = createTokenSource(options.auth ?? null);
+    this.#tokens = createTokenSource(options.auth ?? null, (user) => logIn(this.#requester, user));
     this.#agent = this.#createAgent(connectionSettings(limits));
     this.#leader = new LeaderTracker(this.#agent, this.#picker, limits);
     this.#requester = new Requester({
@@ -549,7 +550,7 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async snapshot(options: SnapshotOptions = {}): Promise<SnapshotStream> {
     const callOptions = callOptionsOf(options, { consistency: consistencyRule });
-    const token = await this.#tokens.token();
+    const token = await this.#tokens.token(callOptions.signal);
     const parts = { picker: this.#picker, token, limits: this.#limits };
     const request = { ...parts, ...options, ...callOptions };
     return await openSnapshot(this.#agent, request);

@@ -1,10 +1,10 @@
 /**
  * Where the token of a request comes from: given, read from a file that rotates (a projected
- * service-account token), or minted here from the cluster's secret for a user. Tokens and secrets
- * never reach an error message.
+ * service-account token), minted here from the cluster's secret, or returned by a login. Tokens,
+ * secrets and passwords never reach an error message.
  */
 import { readFile, stat } from "node:fs/promises";
-import type { KvClaim } from "@kvcluster/protocol";
+import type { KvClaim, LoginRequest, LoginResponse } from "@kvcluster/protocol";
 import { KVClientError } from "./errors.ts";
 import type { MintOptions } from "./token.ts";
 
@@ -15,6 +15,10 @@ export type Auth =
   | { readonly getToken: () => Promise<string> }
   /** Read again when it changes. */
   | { readonly tokenFile: string }
+  /** The client logs in as this user, and again before its token expires. */
+  | { readonly user: string; readonly password: string }
+  /** The same. The file is read for each login, so the password can be rotated. */
+  | { readonly user: string; readonly passwordFile: string }
   /** Short-lived tokens are made from the HS256 secret and renewed. */
   | {
       readonly secretFile: string;
@@ -29,8 +33,12 @@ export type Auth =
   | { readonly secret: Uint8Array; readonly user: string; readonly grants?: KvClaim };
 
 export interface TokenSource {
-  /** null: send no token. @throws KVClientError CREDENTIALS */
-  token(): Promise<string | null>;
+  /**
+   * null: send no token.
+   * @param signal stops waiting for a login
+   * @throws KVClientError CREDENTIALS, ABORTED, or the error of a login
+   */
+  token(signal?: AbortSignal): Promise<string | null>;
   /** The token was rejected: drop what is kept. False when another try gives the same token. */
   renew(): boolean;
 }
@@ -44,13 +52,23 @@ const MINTED_TOKEN_RENEW_MS = 120_000;
 const NEW_TOKEN_MS = 60_000;
 const SECRET_BYTES_MIN = 32;
 
-export function createTokenSource(auth: Auth | null): TokenSource {
+/** A login is repeated after this part of its token's lifetime. */
+const LOGIN_RENEW_RATIO = 0.8;
+
+type LogIn = (request: LoginRequest) => Promise<LoginResponse>;
+
+/** @param logIn required for a password @throws KVClientError CREDENTIALS */
+export function createTokenSource(auth: Auth | null, logIn?: LogIn): TokenSource {
   if (auth === null) return { token: () => Promise.resolve(null), renew: () => false };
   if ("token" in auth) {
     const token = checkToken(auth.token, "the token");
     return { token: () => Promise.resolve(token), renew: () => false };
   }
   if ("getToken" in auth) return new AskedTokenSource(auth.getToken);
+  if ("password" in auth || "passwordFile" in auth) {
+    if (logIn !== undefined) return new LoginTokenSource(auth, logIn);
+    throw new KVClientError("CREDENTIALS", { message: "a token is required, not a password" });
+  }
   return "tokenFile" in auth ? new FileTokenSource(auth.tokenFile) : new MintedTokenSource(auth);
 }
 
@@ -119,7 +137,63 @@ class FileTokenSource implements TokenSource {
   }
 }
 
-type MintAuth = Extract<Auth, { readonly user: string }>;
+type PasswordAuth = Extract<
+  Auth,
+  { readonly password: string } | { readonly passwordFile: string }
+>;
+
+class LoginTokenSource implements TokenSource {
+  readonly #auth: PasswordAuth;
+  readonly #logIn: LogIn;
+  #current: { readonly token: string; readonly renewAtMs: number } | null = null;
+  /** Concurrent calls share one login. */
+  #pending: Promise<string> | null = null;
+
+  constructor(auth: PasswordAuth, logIn: LogIn) {
+    this.#auth = auth;
+    this.#logIn = logIn;
+  }
+
+  async token(signal?: AbortSignal): Promise<string> {
+    if (this.#current !== null && performance.now() < this.#current.renewAtMs) {
+      return this.#current.token;
+    }
+    this.#pending ??= this.#fetch().finally(() => {
+      this.#pending = null;
+    });
+    const { promise, resolve, reject } = Promise.withResolvers<string>();
+    const abort = (): void =>
+      reject(new KVClientError("ABORTED", { message: "aborted during a login" }));
+    this.#pending.then(resolve, reject);
+    if (signal?.aborted) abort();
+    signal?.addEventListener("abort", abort);
+    return await promise.finally(() => signal?.removeEventListener("abort", abort));
+  }
+
+  renew(): boolean {
+    this.#current = null;
+    return true;
+  }
+
+  async #fetch(): Promise<string> {
+    const startedMs = performance.now();
+    const password = await readPassword(this.#auth);
+    const { token, ttlMs } = await this.#logIn({ name: this.#auth.user, password });
+    this.#current = { token, renewAtMs: startedMs + ttlMs * LOGIN_RENEW_RATIO };
+    return token;
+  }
+}
+
+async function readPassword(auth: PasswordAuth): Promise<string> {
+  if ("password" in auth) return auth.password;
+  try {
+    return new TextDecoder().decode(withoutLineBreak(await readFile(auth.passwordFile)));
+  } catch (cause) {
+    throw credentialsError(`password file ${auth.passwordFile} cannot be read`, cause);
+  }
+}
+
+type MintAuth = Exclude<Extract<Auth, { readonly user: string }>, PasswordAuth>;
 
 class MintedTokenSource implements TokenSource {
   readonly #auth: MintAuth;

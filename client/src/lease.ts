@@ -89,7 +89,7 @@ export class Leases {
   }
 
   /**
-   * Iterates over all leases in the order of their IDs. Needs the `admin` verb.
+   * Iterates over the leases whose keys the caller may read, by ID. With `admin`, over all.
    *
    * @example
    * for await (const lease of client.leases.list()) console.log(lease.id, lease.ttlMs);

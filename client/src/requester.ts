@@ -32,6 +32,8 @@ export interface Call {
   readonly body?: Uint8Array | null;
   /** A read of which the leader knows most. Writes prefer the leader anyway. */
   readonly prefersLeader?: boolean;
+  /** A login has no token. Other calls wait for it, so `callsMax` doesn't apply. */
+  readonly isLogin?: boolean;
   /** Statuses beyond 2xx that aren't errors: 304, 404 of a key. */
   readonly accept?: readonly number[];
 }
@@ -100,7 +102,7 @@ export class Requester {
     const { limits } = this.#parts;
     const { timeoutMs = limits.timeoutMs, signal } = callOptionsOf(options, {});
     if (this.#closing.signal.aborted) throw closedError();
-    if (this.#calls >= limits.callsMax) {
+    if (this.#calls >= limits.callsMax && call.isLogin !== true) {
       throw new KVClientError("OVERLOADED", {
         message: `${this.#calls} calls are under way (limits.callsMax)`,
         retryable: true,
@@ -195,10 +197,13 @@ export class Requester {
   }
 
   /** @throws KVClientError CREDENTIALS, or that the outcome of an earlier attempt is unknown */
-  async #tokenFor({ isUncertain, lastError }: CallState): Promise<string | null> {
+  async #tokenFor(state: CallState): Promise<string | null> {
+    const { call, signal, isUncertain, lastError } = state;
+    if (call.isLogin === true) return null;
     try {
-      return await this.#parts.tokens.token();
+      return await this.#parts.tokens.token(signal);
     } catch (error) {
+      if (signal.aborted) throw this.#endedBetweenAttempts(state);
       throw isUncertain && lastError !== null ? lastError : error;
     }
   }
@@ -261,6 +266,7 @@ export class Requester {
 
   /** A token that was rejected once may have been replaced in its file: 401 changed nothing. */
   #mayRenewToken(state: CallState, view: AttemptView): boolean {
+    if (state.call.isLogin === true) return false;
     const isRejected = view.outcome.type === "response" && view.outcome.response.status === 401;
     if (!isRejected || state.hasRenewedToken || !this.#parts.tokens.renew()) return false;
     state.hasRenewedToken = true;

@@ -219,7 +219,7 @@ async function connect(
   { agent, picker, tokens, signal, limits }: WatchParts & { readonly signal: AbortSignal },
   path: string,
 ): Promise<Connection> {
-  const token = await tokens.token();
+  const token = await tokens.token(signal);
   const { url, settle } = picker.pick({ preferLeader: false });
   const startedMs = performance.now();
   try {

@@ -63,12 +63,12 @@ components:
         `KEY_TOO_LARGE` 413, `VALUE_TOO_LARGE` 413, `BATCH_TOO_LARGE` 413, `UNSUPPORTED_MEDIA_TYPE`
         415, `UNSUPPORTED_ENCODING` 415, `EXPECTATION_FAILED` 417, `HEADERS_TOO_LARGE` 431,
         `UNAUTHENTICATED` 401, `TOKEN_INVALID` 401, `TOKEN_EXPIRED` 401, `TOKEN_NOT_YET_VALID` 401,
-        `FORBIDDEN` 403, `LIMIT_REACHED` 429, `KEY_NOT_FOUND` 404, `CONDITION_FAILED` 412,
-        `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE` 422, `LEASE_EXISTS`
-        409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409, `QUOTA_EXCEEDED` 409,
-        `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED` 410, `MEMBER_NOT_FOUND` 404,
-        `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL` 500,
-        `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503,
+        `LOGIN_FAILED` 401, `FORBIDDEN` 403, `LIMIT_REACHED` 429, `KEY_NOT_FOUND` 404,
+        `CONDITION_FAILED` 412, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE`
+        422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409,
+        `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED` 410, `MEMBER_NOT_FOUND`
+        404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL`
+        500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503,
         `NOT_BOOTSTRAPPED` 503, `STARTING` 503, `REMOVED` 503, `CORRUPT` 503, `NEWER_VERSION` 503,
         `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503,
         `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
@@ -1857,6 +1857,31 @@ components:
                 type: string
           description: Members that didn't respond
       title: ClusterHistory
+    LoginResponse:
+      type: object
+      required:
+        - token
+        - ttlMs
+      properties:
+        token:
+          type: string
+          description: A JWT that every node accepts
+        ttlMs:
+          type: integer
+          description: Time until the token expires
+      title: LoginResponse
+    LoginRequest:
+      type: object
+      required:
+        - name
+        - password
+      properties:
+        name:
+          type: string
+        password:
+          type: string
+      title: LoginRequest
+      additionalProperties: false
     AccessResponse:
       type: object
       required:
@@ -3058,8 +3083,8 @@ paths:
                 $ref: "#/components/schemas/Problem"
     get:
       operationId: getV1Leases
-      summary: List leases
-      description: Requires the verb `admin`.
+      summary: List the leases whose keys the caller may read
+      description: Requires a token with any grant.
       parameters:
         - schema:
             type: string
@@ -3097,8 +3122,8 @@ paths:
   /v1/leases/{id}:
     get:
       operationId: getV1LeasesId
-      summary: Get a lease's remaining time and its keys
-      description: Requires the verb `write`.
+      summary: Get a lease's remaining time, and those of its keys that the caller may read
+      description: Requires a token with any grant.
       parameters:
         - schema:
             type: integer
@@ -4044,6 +4069,45 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/ClusterHistory"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/login:
+    post:
+      operationId: postV1Login
+      summary: Exchange a user's password for a token
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/LoginRequest"
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      security: []
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LoginResponse"
         default:
           description: A problem document (RFC 9457)
           content:

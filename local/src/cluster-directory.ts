@@ -6,6 +6,7 @@
  *   LOCK LOCK.owner  see `lockDirectory`
  *   secrets/         HS256 secret of the tokens, secret and certificates of the peers, key ring of
  *                    the values
+ *   policies.yaml    users and policies; `kv users` edits it
  *   token            a ready-made token
  *   ca.pem           the CA for clients; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node
@@ -142,6 +143,7 @@ export interface SecretFiles {
   readonly tokenSecret: string;
   readonly peerSecret: string;
   readonly keyRing: string;
+  readonly policies: string;
   /** Made by the first start, as is the next one. */
   readonly peerCa: string;
   /** The directory that has a certificate for each node. */
@@ -215,6 +217,7 @@ function secretFilesOf(path: string): SecretFiles {
     tokenSecret: join(path, SECRETS_DIRECTORY, "jwt-secret"),
     peerSecret: join(path, SECRETS_DIRECTORY, "peer-secret"),
     keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
+    policies: join(path, "policies.yaml"),
     peerCa: join(path, SECRETS_DIRECTORY, "peer-ca.pem"),
     peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
     caWithKey: join(path, SECRETS_DIRECTORY, "tls-ca.pem"),
@@ -251,6 +254,8 @@ export function openClusterDirectory(
     if (isWhole) assertSecrets(path);
     else makeSecrets(path);
     if (!isWhole) writeRecord(path, record);
+    const { policies } = secretFilesOf(path);
+    if (!existsSync(policies)) writePrivateFile(policies, "policies: []\n");
     return new ClusterDirectory(path, { lock, record, notices });
   } catch (error) {
     lock.release();

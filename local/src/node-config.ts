@@ -33,6 +33,7 @@ peers:
     keyFile: ${text(peer.key)}
     caFile: ${text(peer.ca)}
 auth:
+  policiesFile: ${text(secrets.policies)}
   keys:
     - name: "local"
       algorithm: "HS256"

@@ -4,6 +4,7 @@
  */
 import Type from "typebox";
 import { type JsonSchema, schemaOf } from "./schema.ts";
+import { type User, userSchema } from "./users.ts";
 
 /**
  * What a grant allows. `read`: get, list. `write`: put, delete, batch, range delete. `admin`:
@@ -108,10 +109,14 @@ const matchField = Type.Record(
   { minProperties: 1 },
 );
 
+/** Maximum size of the policies file. It parses well within an election timeout. */
+export const POLICY_FILE_BYTES_MAX: number = 256 * 1024;
+
 /** The policies file (YAML or JSON). */
 export interface PolicyFile {
   readonly policies: readonly Policy[];
   readonly quotas?: readonly Quota[];
+  readonly users?: readonly User[];
 }
 
 /** JSON schema of {@link PolicyFile}. */
@@ -130,6 +135,7 @@ export const policyFileSchema: JsonSchema<PolicyFile> = schemaOf<PolicyFile>()(
         ),
         { maxItems: 4096 },
       ),
+      users: Type.Optional(Type.Array(userSchema, { maxItems: 1024 })),
       quotas: Type.Optional(
         Type.Array(Type.Object(quotaFields, { additionalProperties: false }), { maxItems: 64 }),
       ),

@@ -195,6 +195,13 @@ const accessErrors = {
     meaning: "The token's `nbf` or `iat` is in the future by more than the allowed clock skew.",
     action: "Check the clocks of the issuer and the nodes.",
   },
+  LOGIN_FAILED: {
+    status: 401,
+    title: "Login failed",
+    retryable: false,
+    meaning: "The user doesn't exist, or the password is wrong.",
+    action: "Check the name and the password. The node's log reports which one is wrong.",
+  },
   FORBIDDEN: {
     status: 403,
     title: "Forbidden",

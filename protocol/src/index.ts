@@ -14,6 +14,7 @@ export {
   type KeyInForce,
   type KvClaim,
   kvClaimSchema,
+  POLICY_FILE_BYTES_MAX,
   type Policy,
   type PolicyFile,
   type PolicyInForce,
@@ -169,6 +170,18 @@ export {
   transactionRequestSchema,
   transactionResponseSchema,
 } from "./transaction.ts";
+export {
+  type LoginRequest,
+  type LoginResponse,
+  loginRequestSchema,
+  loginResponseSchema,
+  PASSWORD_HASH_PATTERN,
+  passwordHashFormat,
+  USER_ISSUER,
+  USER_NAME_PATTERN,
+  USER_PASSWORDS_MAX,
+  type User,
+} from "./users.ts";
 export { type WatchedChange, type WatchedRevision, watchedRevisionSchema } from "./watch.ts";
 export {
   type ClusterWatches,

@@ -24,6 +24,43 @@ export function addAuditCommands(program: Command, streams: CliStreams): void {
     .action(actionOf(streams, verify));
 }
 
+export function addUsersCommands(program: Command, streams: CliStreams): void {
+  const users = program
+    .command("users")
+    .description("manage the users in a policies file; on Kubernetes, use spec.auth.users")
+    .addHelpText(
+      "after",
+      "\nExample:\n  kv users add shop --prefix shop/ > shop.password\n" +
+        "  kv --user shop --password-file shop.password put shop/open yes",
+    );
+  const declare = (usage: string, task: keyof typeof import("./users.ts")): Command =>
+    users
+      .command(usage)
+      .option("--file <file>", "the nodes' auth.policiesFile (default: that of make run)")
+      .action(
+        actionOf(
+          streams,
+          lazily(async () => (await import("./users.ts"))[task]),
+        ),
+      );
+  const collect = (prefix: string, before: readonly string[] = []): string[] => [...before, prefix];
+  const chosen = ["--password-stdin", "read the password instead of generating one"] as const;
+  declare("add <name>", "add")
+    .description("add a user and print its password")
+    .option("--prefix <prefix>", "also add a policy for these keys; may be repeated", collect)
+    .option("--all-keys", "also add a policy for every key")
+    .option("--verbs <verbs>", "the policy's verbs (default: read,write)")
+    .option(...chosen);
+  declare("rotate <name>", "rotate")
+    .description("add a second password and print it")
+    .option(...chosen);
+  declare("retire <name>", "retire").description(
+    "remove the older password, which ends a rotation",
+  );
+  declare("remove <name>", "remove").description("remove a user and the policy that add created");
+  declare("list", "list").description("show the users");
+}
+
 export function addCheckCommand(program: Command, streams: CliStreams): void {
   const check = lazily(async () => (await import("./check.ts")).check);
   program

@@ -129,7 +129,10 @@ export function addLeaseCommands(program: Command, streams: CliStreams): void {
     .command("revoke <id>")
     .description("revoke a lease and delete its keys")
     .action(actionOf(streams, revoke));
-  lease.command("list").description("list all leases; needs admin").action(actionOf(streams, list));
+  lease
+    .command("list")
+    .description("list the leases whose keys you may read")
+    .action(actionOf(streams, list));
   lease
     .command("show <id>")
     .description("show the remaining time of a lease, and its keys")

@@ -18,7 +18,11 @@ interface TokenFlags {
   readonly audience?: string;
 }
 
-function grantsOf(flags: TokenFlags, currentPrefix: string): Grant[] {
+/** The grants that `--prefix` and `--verbs` describe. @throws UsageError */
+export function grantsOf(
+  flags: Pick<TokenFlags, "prefix" | "verbs">,
+  currentPrefix: string,
+): Grant[] {
   const wanted = flags.verbs.split(",").map((verb) => verb.trim());
   const known = verbs.filter((verb) => wanted.includes(verb));
   const unknown = wanted.find((name) => !verbs.some((verb) => verb === name));

@@ -4,10 +4,11 @@
  */
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
+import { POLICY_FILE_BYTES_MAX } from "@kvcluster/protocol";
 import { AuthConfigurationError } from "./failures.ts";
 
-/** Larger than any key; a policies file of this size parses well within an election timeout. */
-export const AUTH_FILE_BYTES_MAX: number = 256 * 1024;
+/** No key is as large as the largest policies file. */
+export const AUTH_FILE_BYTES_MAX: number = POLICY_FILE_BYTES_MAX;
 
 function octal(mode: number): string {
   return (mode & 0o777).toString(8).padStart(4, "0");

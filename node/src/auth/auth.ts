@@ -28,6 +28,7 @@ import {
   type VerifierCounters,
   type VerifierLimits,
 } from "./tokens/verifier.ts";
+import { createLogIn } from "./users/login.ts";
 import {
   loadWatched,
   type WatchCounters,
@@ -148,6 +149,10 @@ function limitsOf(config: AuthConfig): VerifierLimits {
   };
 }
 
+function loginTtlMs({ loginLifetimeMs, tokenLifetimeMaxMs }: AuthConfig): number {
+  return Math.min(loginLifetimeMs, tokenLifetimeMaxMs || loginLifetimeMs);
+}
+
 function isTls<T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is T {
   return tls !== undefined && tls.certificateFile !== "";
 }
@@ -180,9 +185,11 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
   const rules = (): AuthRules => ({
     keys: keys.current(),
     policies: policies.current(),
+    loginSecrets: peerSecrets.current(),
     takesCertificates: isTls(options.tls) && options.tls.identityCaFile !== "",
   });
   const verifier = createVerifier(rules(), limitsOf(config));
+  const logIn = createLogIn(verifier, loginTtlMs(config), nowMs);
   const watched = [...keys.files, policies, peerSecrets];
   const certificates = [certificate, peerCertificate];
   peerCertificate?.start(() => undefined);
@@ -196,7 +203,7 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
   // A timer, since no request of an idle node would do it.
   const forgetting = setInterval(() => verifier.forgetHeaders(), RECENT_HEADERS_MS).unref();
   return {
-    authorizer: createTokenAuthorizer({ verifier, failures, nowMs }),
+    authorizer: createTokenAuthorizer({ verifier, logIn, failures, nowMs }),
     peerSecrets: () => peerSecrets.current(),
     certificate,
     peerCertificate,

@@ -9,6 +9,7 @@ import type { AuthFailure, AuthFailureReason, FailureLog } from "./failures.ts";
 import { effectiveRules } from "./policies/effective-rules.ts";
 import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/grants.ts";
 import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
+import type { LogIn } from "./users/login.ts";
 
 /** The code for a reason: a caller learns no more than this. */
 const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
@@ -25,7 +26,10 @@ const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
   lifetimeTooLong: "TOKEN_INVALID",
   tokenNotYetValid: "TOKEN_NOT_YET_VALID",
   tokenExpired: "TOKEN_EXPIRED",
+  passwordRemoved: "TOKEN_INVALID",
   verbMissing: "FORBIDDEN",
+  loginFailed: "LOGIN_FAILED",
+  loginLimited: "LIMIT_REACHED",
 };
 
 /** Says nothing beyond the code, so that a forger learns nothing from trying. */
@@ -34,6 +38,8 @@ const publicDetails: Partial<Readonly<Record<ErrorCode, string>>> = {
   TOKEN_INVALID: "The token was rejected.",
   TOKEN_EXPIRED: "The token has expired.",
   TOKEN_NOT_YET_VALID: "The token is not valid yet.",
+  LOGIN_FAILED: "The name or the password is wrong.",
+  LIMIT_REACHED: "Too many logins have failed on this node. Try again later.",
 };
 
 function toApiError(failure: AuthFailure): ApiError {
@@ -75,6 +81,7 @@ function findMissing(identity: VerifiedIdentity, permission: Permission): string
 /** Authorizes with `verifier`; rejections are reported to `failures`. */
 export function createTokenAuthorizer(options: {
   readonly verifier: Verifier;
+  readonly logIn: LogIn;
   readonly failures: FailureLog;
   readonly nowMs: () => number;
 }): Authorizer<VerifiedIdentity> {
@@ -85,20 +92,23 @@ export function createTokenAuthorizer(options: {
     failures.record({ reason: "verbMissing", detail, subject: identity.subject });
     throw new ApiError("FORBIDDEN", `This token ${missing}.`);
   };
+  const fail = (failure: AuthFailure): never => {
+    failures.record(failure);
+    throw toApiError(failure);
+  };
+  const accept = (outcome: VerifiedIdentity | AuthFailure): VerifiedIdentity =>
+    outcome.type === "identity" ? outcome : fail(outcome);
   return {
-    authenticate(authorization) {
-      const outcome = verifier.verify(authorization, nowMs());
-      if (outcome.type === "identity") return outcome;
-      failures.record({ reason: outcome.reason, detail: outcome.detail, subject: null });
-      throw toApiError(outcome);
+    authenticate: (authorization) => accept(verifier.verify(authorization, nowMs())),
+    authenticateCertificate: (certificate) => accept(verifier.identify(certificate, nowMs())),
+    resume: (identity) => accept(verifier.resume(identity)),
+    async logIn(request, address) {
+      const outcome = await options.logIn(request, address);
+      return "token" in outcome ? outcome : fail(outcome);
     },
-    authenticateCertificate(certificate) {
-      const outcome = verifier.identify(certificate, nowMs());
-      if (outcome.type === "identity") return outcome;
-      const subject = certificate.commonName;
-      failures.record({ reason: outcome.reason, detail: outcome.detail, subject });
-      throw toApiError(outcome);
-    },
+    hasUser: (name) => verifier.rules.policies.users.has(name),
+    prefixesOf: ({ grants }, verb) =>
+      grants.filter(({ verbs }) => verbs.has(verb)).map(({ start }) => start),
     authorizeVerb(identity, verb) {
       if (verb === "admin") this.authorize(identity, [{ verb, ranges: [] }]);
       else if (!identity.grants.some(({ verbs }) => verbs.has(verb))) {

@@ -57,7 +57,10 @@ export const authFailureReasons = [
   "lifetimeTooLong",
   "tokenNotYetValid",
   "tokenExpired",
+  "passwordRemoved",
   "verbMissing",
+  "loginFailed",
+  "loginLimited",
 ] as const;
 
 export type AuthFailureReason = (typeof authFailureReasons)[number];
@@ -68,14 +71,16 @@ export interface AuthFailure {
   readonly reason: AuthFailureReason;
   /** For the log only. */
   readonly detail: string;
+  /** Set only if the name is verified or configured: a client must not choose it. */
+  readonly subject: string | null;
 }
 
-export function reject(reason: AuthFailureReason, detail: string): AuthFailure {
-  return {
-    type: "rejected",
-    reason,
-    detail,
-  };
+export function reject(
+  reason: AuthFailureReason,
+  detail: string,
+  subject: string | null = null,
+): AuthFailure {
+  return { type: "rejected", reason, detail, subject };
 }
 
 /** Keys or policies that cannot be used; the message names the file and what is wrong with it. */

@@ -309,6 +309,7 @@ test("addresses to advertise come from the listeners, and stay open while a port
   assert.deepEqual(load({}).advertise, {
     peerAddress: "127.0.0.1:5100",
     clientAddress: "http://127.0.0.1:5000",
+    etcdAddress: "",
   });
   assert.equal(load({ argv: ["--listen.http=127.0.0.1:0"] }).advertise.clientAddress, "");
 });

@@ -137,6 +137,7 @@ function withAdvertised(config: Settings): Settings {
     ...config,
     advertise: {
       peerAddress: advertise.peerAddress === "" ? peer : advertise.peerAddress,
+      etcdAddress: advertise.etcdAddress,
       clientAddress: advertise.clientAddress === "" ? client : advertise.clientAddress,
     },
   };

@@ -66,6 +66,11 @@ const advertiseSchema = section({
     default: "",
     pattern: "^$|^https?://[^/?#@\\s]+$",
   }),
+  etcdAddress: text(
+    "URL of this node in etcd's member list. Defaults to `clientAddress` with the port of " +
+      "`listen.etcd`.",
+    { default: "", pattern: "^$|^https?://[^/?#@\\s]+$" },
+  ),
 });
 
 const timeoutsSchema = section({
@@ -267,8 +272,8 @@ const authSchema = section({
     reloads: true,
   }),
   policiesFile: text(
-    "File of policies that map claims to grants (YAML or JSON). Without it, only the grants " +
-      "in trusted tokens apply.",
+    "File of users, and of policies that map claims to grants (YAML or JSON). Without it, only " +
+      "the grants in trusted tokens apply.",
     { default: "", reloads: true },
   ),
   clockSkewMs: milliseconds("Allowed clock skew for `exp`, `nbf` and `iat`.", {
@@ -276,6 +281,10 @@ const authSchema = section({
     max: 600_000,
     default: 30_000,
   }),
+  loginLifetimeMs: milliseconds(
+    "Lifetime of the token that a user gets for a password, up to `tokenLifetimeMaxMs`.",
+    { min: 2000, max: 86_400_000, default: 900_000 },
+  ),
   tokenLifetimeMaxMs: milliseconds("Maximum lifetime of a token. 0 means no limit.", {
     min: 0,
     max: 31_622_400_000,

@@ -70,7 +70,7 @@ export interface DeleteOperation {
 export interface Lease {
   /** Time after which the lease ends, unless it's renewed. */
   readonly ttlMs: number;
-  /** The identity that created it. Opaque here. */
+  /** The prefixes that its creator could write; empty: all. Opaque here (service/lease/). */
   readonly owner: string;
 }
 
@@ -268,7 +268,12 @@ export type Command =
   /** Rejected if there are `leasesMax` leases. */
   | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax: number } & Lease)
   /** Ends a lease: deletes all of its keys in one revision. */
-  | { readonly type: "revokeLease"; readonly lease: bigint }
+  | {
+      readonly type: "revokeLease";
+      readonly lease: bigint;
+      /** At least one. It fails with CONDITION_FAILED if a key has none of these prefixes. */
+      readonly prefixes?: readonly Uint8Array[];
+    }
   /**
    * As `revokeLease`, when the leader of `term` decides that the lease has expired. In an entry of
    * another term it does nothing: a later leader may have renewed the lease. Neither does it if the

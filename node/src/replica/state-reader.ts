@@ -95,8 +95,8 @@ export interface StateReader {
   lease(id: bigint): LeaseRow | undefined;
   /** The first `max` leases from an ID on, by ID; none beyond the highest ID. Synchronous. */
   leases(from: bigint, max: number): readonly LeaseRow[];
-  /** All keys of a lease. Synchronous: a lease has no more keys than one entry can delete. */
-  leasedKeys(lease: bigint): readonly Uint8Array[];
+  /** The first `max` keys of a lease from a key on, in order. Synchronous. */
+  leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[];
   /** The idempotency record with this number. Synchronous. */
   idempotencyRecord(number: number): IdempotencyRecord | undefined;
 }

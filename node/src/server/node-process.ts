@@ -314,7 +314,6 @@ async function startEtcdServer(
   const { host, port } = listenAddress(listen.etcd);
   const server = new GrpcServer({
     methods: etcdMethods,
-    portDistance: port - listenAddress(listen.http).port,
     service,
     limits,
     timeouts,

@@ -2,7 +2,15 @@
  * The port through which the gate authenticates and authorizes. auth/ implements it. Request
  * handlers never decide access themselves: they state the permissions that a request needs.
  */
-import type { AccessRules, Claims, ClientLimits, Grant, Verb } from "@kvcluster/protocol";
+import type {
+  AccessRules,
+  Claims,
+  ClientLimits,
+  Grant,
+  LoginRequest,
+  LoginResponse,
+  Verb,
+} from "@kvcluster/protocol";
 
 import type { KeySpan } from "../kv/index.ts";
 
@@ -26,6 +34,8 @@ export interface Identity {
   readonly issuer: string;
   /** Shared by all clients with this subject and issuer. Default: no limits. */
   readonly limits?: ClientLimits;
+  /** Set for a user. Identifies the password that it logged in with. */
+  readonly credentialId?: string;
 }
 
 /** An action that a rule may allow. */
@@ -59,7 +69,7 @@ export interface ClientCertificate {
   readonly notAfterMs: number;
 }
 
-/** Denies by default. Calls are on the hot path, so they are synchronous and do no I/O. */
+/** Denies by default. All calls but `logIn` are on the hot path, so they are synchronous. */
 export interface Authorizer<I extends Identity = Identity> {
   /**
    * Verifies a bearer token (RFC 6750 §2.1).
@@ -69,6 +79,21 @@ export interface Authorizer<I extends Identity = Identity> {
   authenticate(authorization: string | undefined): I;
   /** For clients that have no token. @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID */
   authenticateCertificate(certificate: ClientCertificate): I;
+  /**
+   * Exchanges a user's password for a token.
+   * @param address the client's IP address
+   * @throws ApiError LOGIN_FAILED, LIMIT_REACHED
+   */
+  logIn(request: LoginRequest, address: string): Promise<LoginResponse>;
+  /**
+   * Returns a user's identity with its current grants, even if its token has expired.
+   * @throws ApiError TOKEN_INVALID if the user or its password has been removed
+   */
+  resume(identity: I): I;
+  /** For the audit log. A response must never depend on it. */
+  hasUser(name: string): boolean;
+  /** The prefixes on which an identity has `verb`, in any order. They may overlap. */
+  prefixesOf(identity: I, verb: Verb): readonly Uint8Array[];
   /**
    * Rejects a caller who has `verb` on no key at all, before the body of the request is read.
    * @throws ApiError FORBIDDEN

@@ -3,7 +3,14 @@
  * permissions that it needs. The gate checks them, and returns a port that records the caller's
  * changes in the audit log: a `ReplicaPort` for data, or an `AdminPort` for this node.
  */
-import type { AccessResponse, AccessRules, Verb } from "@kvcluster/protocol";
+import type {
+  AccessResponse,
+  AccessRules,
+  LoginRequest,
+  LoginResponse,
+  Verb,
+} from "@kvcluster/protocol";
+import type { Member } from "../raft/index.ts";
 import type { NodeService, ReplicaService } from "../replica/index.ts";
 import { identityOf } from "./admin/membership.ts";
 import { type AdminPort, type ReplicaAdmin, requireServing } from "./admin/port.ts";
@@ -159,6 +166,52 @@ export class Gate {
   }
 
   /**
+   * Exchanges a user's password for a token. It needs no leader. Every attempt is audited.
+   * @throws ApiError LOGIN_FAILED, LIMIT_REACHED, OVERLOADED (the audit log is full)
+   */
+  async logIn(request: LoginRequest, peer?: Peer): Promise<LoginResponse & { identity: Identity }> {
+    const { address } = actorOf({ identity: null, peer });
+    this.#audit?.admit();
+    try {
+      const response = await this.#authorizer.logIn(request, address);
+      const identity = this.#authorizer.authenticate(`Bearer ${response.token}`);
+      this.#audit?.record({ identity, address }, { action: "login", about: {}, outcome: "OK" });
+      return { ...response, identity };
+    } catch (error) {
+      // An unknown name may be a password in the wrong field.
+      const about = this.#authorizer.hasUser(request.name) ? { user: request.name } : {};
+      const client = { identity: null, peer: { remoteAddress: address } };
+      return reject(this.#audit, client, { action: "login", about, error });
+    }
+  }
+
+  /**
+   * Authenticates the next step of a user's call. Clients can't replace the token of an open
+   * stream, so the stream lasts as long as the password does. Its grants are the current ones.
+   *
+   * @param identity with which the call began
+   * @returns null unless it's a user. Other tokens can't be revoked, so verify them again.
+   * @throws ApiError TOKEN_INVALID if the user or its password has been removed
+   */
+  resume(identity: Identity | null, peer?: Peer): Identity | null {
+    if (identity?.credentialId === undefined) return null;
+    try {
+      return this.#authorizer.resume(identity);
+    } catch (error) {
+      return reject(this.#audit, { identity, peer }, { action: "authenticate", about: {}, error });
+    }
+  }
+
+  /**
+   * Returns the members as this node knows them, for any authenticated client.
+   * @throws ApiError UNAUTHENTICATED, or as `requireServing`
+   */
+  membersFor({ identity }: Caller): readonly Member[] {
+    if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
+    return this.#driver(null).status().raft.configuration.members;
+  }
+
+  /**
    * Returns the caller's own grants, limits and expiry.
    * @throws ApiError UNAUTHENTICATED, or FORBIDDEN if the token grants nothing
    */
@@ -295,12 +348,33 @@ export class Gate {
 
   /**
    * Returns the replica that holds the leases. A lease has no key range: a caller who may write any
-   * key may own leases.
+   * key may create leases.
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN, or as `requireServing`
    */
   authorizeLeases(caller: Caller): ReplicaPort {
     this.authorizeVerb(caller, "write");
     return this.#writePort(caller, true);
+  }
+
+  /**
+   * Like `authorizeLeases`, but read-only and for any authenticated client.
+   * @throws ApiError UNAUTHENTICATED, or as `requireServing`
+   */
+  authorizeLeaseReads({ identity }: Caller): ReplicaPort {
+    if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
+    return this.#readPort();
+  }
+
+  /** Records that a caller may not use a lease, and returns the error. It names no key. */
+  denyLease(caller: Caller, lease: bigint, detail: string): ApiError {
+    const entry = { action: "write", about: { lease: `${lease}` }, outcome: "FORBIDDEN" };
+    this.#audit?.reject(actorOf(caller), entry);
+    return new ApiError("FORBIDDEN", `This token can't use lease ${lease}: ${detail}.`);
+  }
+
+  /** The prefixes on which the caller has `verb`, in any order. They may overlap. */
+  prefixesOf({ identity }: Caller, verb: Verb): readonly Uint8Array[] {
+    return identity === null ? [] : this.#authorizer.prefixesOf(identity, verb);
   }
 
   /** Checks a permission in order to filter a response. A denial isn't audited. */

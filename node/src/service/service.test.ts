@@ -112,7 +112,7 @@ test("a token that practically never ends says so with the last date there is", 
   assert.equal(expiresAt, "9999-12-31T00:00:00.000Z");
 });
 
-test("leases are for callers who may write something", async () => {
+test("only callers who may write something can change leases", async () => {
   await using api = await makeApi();
   const { leases, gate } = api.setup.service;
   const reader = gate.authenticate(api.bearer([{ prefix: "", verbs: ["read"] }]), "read");
@@ -124,11 +124,9 @@ test("leases are for callers who may write something", async () => {
     for (const call of [
       () => leases.grant(caller, 7n, 5000),
       () => leases.renew(caller, 7n),
-      () => leases.get(caller, 7n),
       () => leases.revoke(caller, 7n),
-      () => leases.findDenied(caller, [7n]),
+      () => leases.findDenied(caller, [{ lease: 7n }]),
       () => leases.renewAll(caller, [7n]),
-      () => leases.list(caller, 1n, 9),
     ]) {
       await assert.rejects(call, { code });
     }

@@ -7,6 +7,7 @@ import type { SignInIssuer } from "@kvcluster/protocol";
 import type { Config } from "../config/index.ts";
 import type { NodePhase, NodeService, UsageMeter } from "../replica/index.ts";
 import { Cluster, type OwnHistory } from "./admin/cluster.ts";
+import { EtcdMembers } from "./admin/etcd-members.ts";
 import { Health } from "./admin/health.ts";
 import { Maintenance } from "./admin/maintenance.ts";
 import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries.ts";
@@ -75,6 +76,8 @@ export class Service {
     Gate,
     | "authenticate"
     | "authenticateCertificate"
+    | "logIn"
+    | "resume"
     | "authorizeVerb"
     | "accessOf"
     | "accessRules"
@@ -92,6 +95,7 @@ export class Service {
   readonly freshness: Freshness;
   readonly watches: Watches;
   readonly cluster: Cluster;
+  readonly etcdMembers: EtcdMembers;
   readonly maintenance: Maintenance;
   readonly security: Security;
   readonly health: Health;
@@ -116,7 +120,7 @@ export class Service {
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
     this.quotas = new Quotas(ports.usage ?? noUsage);
     const writer = new IdempotentWriter(sealer, tasks, this.quotas);
-    this.leases = new Leases(gate, { writer, limits, clients: this.clients });
+    this.leases = new Leases(gate, { writer, limits, clients: this.clients, memory: this.memory });
     const { memory, quotas } = this;
     const { pages } = memory;
     const shared = { sealer, writer, tasks, limits, pages, leases: this.leases };
@@ -137,6 +141,7 @@ export class Service {
     this.locks = new Locks(gate, { keys, transactions, writer, watches: this.watches });
     const queries = new MemberQueries(gate, ports.peers ?? noPeers);
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
+    this.etcdMembers = new EtcdMembers(gate, queries, config);
     this.maintenance = new Maintenance(gate, ports);
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
     this.health = new Health(node);

@@ -201,6 +201,7 @@ export function makeAuthConfig(keys: readonly AuthKeyConfig[], policiesFile = ""
     keys,
     policiesFile,
     clockSkewMs: 30_000,
+    loginLifetimeMs: 900_000,
     tokenLifetimeMaxMs: 0,
     tokenCacheMax: 10_000,
     reloadMs: 3_600_000,

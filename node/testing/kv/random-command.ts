@@ -99,7 +99,10 @@ function drawLeaseCommand(draw: Draw, revision: number): Command {
     const leasesMax = draw(2) === 0 ? LEASES.length : draw(LEASES.length + 1);
     return { type: "grantLease", lease, ttlMs: draw(2 ** 40), owner: `o${draw(9)}`, leasesMax };
   }
-  if (kind === 4) return { type: "revokeLease", lease };
+  if (kind === 4) {
+    const limited = revision % 2 === 0 ? {} : { prefixes: [Uint8Array.of(0), Uint8Array.of(97)] };
+    return { type: "revokeLease", lease, ...limited };
+  }
   const term = 1 + Math.floor(revision / 100) + draw(2);
   if (kind === 6) {
     const refs = [{ lease, grantedAt: draw(2 ** 40) }];

@@ -165,6 +165,9 @@ export class ReferenceState {
           command.type === "expireLease" &&
           (command.term !== entry.term || command.grantedAt !== this.leases.get(lease));
         const keys = isVoid ? [] : this.keysOf(lease);
+        if (command.type === "revokeLease" && !areWithin(keys, command.prefixes)) {
+          return this.#failed("CONDITION_FAILED");
+        }
         if (!isVoid) this.leases.delete(lease);
         this.#change(keys.map((key) => ({ type: "delete", key: bytes(key) })));
         return { type: "deleted", revision: this.revision, count: keys.length };
@@ -386,4 +389,8 @@ export function inRange(
 ): readonly string[] {
   const [start, end] = [keyText(range.start), keyText(range.end)];
   return [...keys].filter((key) => key >= start && (end === "" || key < end)).toSorted();
+}
+
+function areWithin(keys: readonly string[], prefixes?: readonly Uint8Array[]): boolean {
+  return keys.every((key) => prefixes?.some((one) => key.startsWith(keyText(one))) ?? true);
 }

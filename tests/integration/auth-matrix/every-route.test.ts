@@ -20,12 +20,18 @@ import {
   signers,
   tokenFor,
 } from "./matrix.test-kit.ts";
-import { isBoundToKeys, isForAnyVerb, sampleOf, staleSamples } from "./samples.test-kit.ts";
+import {
+  isBoundToKeys,
+  isForAnyVerb,
+  needsNoGrant,
+  sampleOf,
+  staleSamples,
+} from "./samples.test-kit.ts";
 
 const publicRoutes = ["/console", "/livez", "/readyz", "/startupz"];
 
 function isPublic({ url }: RegisteredRoute): boolean {
-  return publicRoutes.includes(url);
+  return publicRoutes.includes(url) || url === "/v1/login";
 }
 
 function now(): number {
@@ -212,6 +218,7 @@ for (const [name, makeToken, code] of badTokens) {
     await using matrix = await makeMatrix();
     const token = makeToken();
     for (const route of matrix.routes.filter((one) => !isPublic(one))) {
+      if (code === "FORBIDDEN" && needsNoGrant(route)) continue;
       const got = await rejection(matrix, route, token);
       assert.equal(got, expectedOf(route, code), `${route.method} ${route.url}`);
     }

@@ -60,8 +60,8 @@ const samples: Readonly<Record<string, Sample>> = {
   "POST /v1/batch": { verb: "write", request: json("POST", "/v1/batch", batch) },
   "POST /v1/txn": { verb: "write", request: json("POST", "/v1/txn", transaction) },
   "POST /v1/leases": { verb: "write", request: json("POST", "/v1/leases", { ttlMs: 5000 }) },
-  "GET /v1/leases": admin({ method: "GET", url: "/v1/leases" }),
-  "GET /v1/leases/:id": { verb: "write", request: { method: "GET", url: "/v1/leases/7" } },
+  "GET /v1/leases": { verb: "read", request: { method: "GET", url: "/v1/leases" } },
+  "GET /v1/leases/:id": { verb: "read", request: { method: "GET", url: "/v1/leases/7" } },
   "DELETE /v1/leases/:id": { verb: "write", request: { method: "DELETE", url: "/v1/leases/7" } },
   "POST /v1/leases/:id/renew": {
     verb: "write",
@@ -117,8 +117,13 @@ export function isBoundToKeys(route: RegisteredRoute): boolean {
 }
 
 /** Any verb will do, on any key: it shows what the token may do. */
-export function isForAnyVerb({ url }: RegisteredRoute): boolean {
-  return url === "/v1/access";
+export function isForAnyVerb(route: RegisteredRoute): boolean {
+  return route.url === "/v1/access" || needsNoGrant(route);
+}
+
+/** Any valid token will do. The response is filtered by its grants. */
+export function needsNoGrant({ method, url }: RegisteredRoute): boolean {
+  return method === "GET" && url.startsWith("/v1/leases");
 }
 
 /** Samples whose routes are gone. */

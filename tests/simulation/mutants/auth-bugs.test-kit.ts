@@ -28,7 +28,7 @@ export const authBugs: readonly Mutant[] = [
         file: "auth/tokens/claims.ts",
         find:
           "  if (nowMs >= window.notAfterMs) return " +
-          'reject("tokenExpired", "exp has passed");\n',
+          'reject("tokenExpired", "exp has passed", subject);\n',
         replace: "",
       },
     ],

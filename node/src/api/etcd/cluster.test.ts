@@ -4,7 +4,7 @@ import { MemberListRequest, MemberListResponse } from "@kvcluster/protocol/etcd"
 import { makeEtcd } from "../../../testing/api/grpc/etcd.ts";
 
 test("members are listed with the addresses that clients of etcd can use", async () => {
-  await using etcd = await makeEtcd();
+  await using etcd = await makeEtcd("--listen.etcd=127.0.0.1:2380");
   const call = etcd.call("etcdserverpb.Cluster/MemberList", [
     MemberListRequest,
     MemberListResponse,

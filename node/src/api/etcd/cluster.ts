@@ -25,7 +25,7 @@ import {
   StatusRequest,
   StatusResponse,
 } from "@kvcluster/protocol/etcd";
-import { ApiError } from "../../service/index.ts";
+import { ApiError, type Identity } from "../../service/index.ts";
 import {
   type Call,
   callerOf,
@@ -61,23 +61,16 @@ function status(_: StatusRequest, call: Call): StatusResponse {
   };
 }
 
-/** Members only know each other's HTTP address. All have their two ports equally far apart. */
-function etcdUrlsOf(clientAddress: string, portDistance: number): string[] {
-  const url = URL.parse(clientAddress);
-  if (url === null || url.port === "") return [];
-  return [`${url.protocol}//${url.hostname}:${Number(url.port) + portDistance}`];
-}
-
 async function listMembers(request: MemberListRequest, call: Call): Promise<MemberListResponse> {
   if (request.linearizable) await call.service.gate.newestPositionFor(callerOf(call));
-  const { members } = call.service.cluster.status(callerOf(call));
+  const members = await call.service.etcdMembers.list(callerOf(call));
   return {
     header: headerOf(call),
-    members: members.map(({ id, name, role, peerAddress, clientAddress }) => ({
+    members: members.map(({ id, name, role, peerAddress, etcdUrls }) => ({
       ID: BigInt(id),
       name,
       peerURLs: [`kvcluster://${peerAddress}`],
-      clientURLs: etcdUrlsOf(clientAddress, call.portDistance),
+      clientURLs: [...etcdUrls],
       isLearner: role === "learner",
     })),
   };
@@ -105,16 +98,38 @@ function hash({ revision }: HashKVRequest, call: Call): HashKVResponse {
   };
 }
 
+/** A JWT starts with `{"` in base64. */
+const JWT_FORM = /^eyJ[\w-]+\.[\w-]+\.[\w-]+$/;
+
 /**
- * The name is a token's subject, and the password is the token, which the client then sends with
- * each call. etcdctl splits `NAME:TOKEN` at the first colon, but a subject can contain colons, as
+ * Exchanges a user's password for a token. The password can also be a token, with its subject as
+ * the name. etcdctl splits `NAME:TOKEN` at the first colon, but a subject can contain colons, as
  * that of a service account does. A JWT can't, so the token starts after the last one.
+ *
+ * A failure is never UNAUTHENTICATED, which makes clients log in again until their deadline.
  */
-function authenticate({ name, password }: AuthenticateRequest, call: Call): AuthenticateResponse {
+async function authenticate(
+  request: AuthenticateRequest,
+  call: Call,
+): Promise<AuthenticateResponse> {
+  const { gate } = call.service;
+  const { name, password } = request;
   const token = password.slice(password.lastIndexOf(":") + 1);
-  const { subject } = call.service.gate.authenticate(`Bearer ${token}`, null, call.peer);
-  if (`${name}:${password}` !== `${subject}:${token}`) throw etcdError(etcdErrors.authFailed);
-  return { header: undefined, token };
+  if (!JWT_FORM.test(token)) {
+    const login = await gate.logIn(request, call.peer);
+    call.loggedIn(login.token, login.identity);
+    return { header: toHeader(gate.positionFor(login)), token: login.token };
+  }
+  let identity: Identity;
+  try {
+    identity = gate.authenticate(`Bearer ${token}`, null, call.peer);
+  } catch (error) {
+    throw error instanceof ApiError ? etcdError(etcdErrors.authFailed) : error;
+  }
+  if (`${name}:${password}` !== `${identity.subject}:${token}`) {
+    throw etcdError(etcdErrors.authFailed);
+  }
+  return { header: toHeader(gate.positionFor({ identity })), token };
 }
 
 export const clusterMethods: Readonly<Record<string, Method>> = {

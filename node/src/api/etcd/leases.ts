@@ -110,7 +110,7 @@ function isMissing(error: unknown): boolean {
 /**
  * A client renews all its leases on one stream. Whatever arrives while one batch is under way forms
  * the next one, so the rate doesn't depend on the latency between the nodes. Responses keep the
- * order of the requests. A lease of another owner counts as missing: an error would end the stream,
+ * order of the requests. A forbidden lease counts as missing: an error would end the stream,
  * and with it the renewals of the client's own leases.
  */
 async function keepAlive(
@@ -144,6 +144,7 @@ async function timeToLive(
     const { ttlMs, remainingMs, keys } = await call.service.leases.get(
       callerOf(call),
       fromInt64(ID),
+      { withKeys },
     );
     return {
       ...about,
@@ -151,7 +152,7 @@ async function timeToLive(
       // Some time has always passed: etcd never reports the whole TTL.
       TTL: toSeconds(Math.min(remainingMs, ttlMs - 1)),
       grantedTTL: toSeconds(ttlMs),
-      keys: withKeys ? keys : [],
+      keys,
     };
   } catch (error) {
     if (!isMissing(error)) throw error;

@@ -33,7 +33,10 @@ function clientWith(etcd: TestEtcd, grants?: readonly Grant[] | null) {
 test("without a token, every method but the health check is rejected", async () => {
   await using etcd = await makeEtcd();
   for (const path of paths.filter((one) => nameOf(one) !== "Check")) {
-    const reason = nameOf(path) === "Authenticate" ? "invalid auth token" : "user name is empty";
+    const reason =
+      nameOf(path) === "Authenticate"
+        ? "authentication failed, invalid user ID or password"
+        : "user name is empty";
     assert.equal(await clientWith(etcd, null)(path), `etcdserver: ${reason}`, path);
   }
 });
@@ -52,7 +55,6 @@ const denied: Readonly<Record<string, object>> = {
   Compact: { revision: 2n },
   Watch: watchOf("app/", "\0", { startRevision: 1n }),
   LeaseRevoke: { ID: 1n },
-  LeaseLeases: {},
   Lock: { name, lease: 1n },
   Unlock: { key },
   Campaign: { name, lease: 1n },
@@ -62,7 +64,6 @@ const denied: Readonly<Record<string, object>> = {
   Resign: { leader },
   Hash: {},
   HashKV: {},
-  MemberList: {},
   MoveLeader: { targetID: 1n },
 };
 
@@ -71,6 +72,8 @@ const allowed: Readonly<Record<string, object>> = {
   LeaseGrant: { TTL: 60n },
   LeaseKeepAlive: { ID: 1n },
   LeaseTimeToLive: { ID: 1n, keys: true },
+  LeaseLeases: {},
+  MemberList: {},
   Status: {},
   Alarm: {},
   Defragment: {},
@@ -82,11 +85,10 @@ const allowed: Readonly<Record<string, object>> = {
 test("a token for app/ sees and changes nothing outside of it, through any method", async () => {
   await using etcd = await makeEtcd();
   const admin = clientWith(etcd);
-  // Both have the same subject, so this one owns the lease, too.
   const app = clientWith(etcd, [{ prefix: "app/", verbs: ["read", "write"] }]);
   await admin("/etcdserverpb.Lease/LeaseGrant", { ID: 1n, TTL: 600n });
   await admin("/etcdserverpb.KV/Put", { key, value: bytes("secret value"), lease: 1n });
-  await app("/etcdserverpb.KV/Put", { key: bytes("app/1"), lease: 1n });
+  await admin("/etcdserverpb.KV/Put", { key: bytes("app/1"), lease: 1n });
   for (const path of paths.filter((one) => nameOf(one) !== "Authenticate")) {
     const method = nameOf(path);
     const seen = await app(path, denied[method] ?? allowed[method] ?? assert.fail(path));

@@ -38,7 +38,7 @@ async function isServed(client: CertificatePair, caCerts: CaCerts): Promise<bool
   const own = { cert, key: Buffer.from(key), ...caCerts };
   const certificate = { current: () => own, start: () => undefined };
   const shared = { service, limits, timeouts, tlsMode, metrics, log };
-  const server = new GrpcServer({ methods: etcdMethods, ...shared, certificate, portDistance: 0 });
+  const server = new GrpcServer({ methods: etcdMethods, ...shared, certificate });
   const session = connect(`https://${await server.listen("127.0.0.1", 0)}`, {
     ...client,
     ca: servers.cert,

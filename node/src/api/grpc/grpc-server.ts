@@ -40,7 +40,7 @@ interface RequestMetrics {
   }): void;
 }
 
-export interface GrpcServerSetup extends ListenerSetup, Pick<Call, "portDistance"> {
+export interface GrpcServerSetup extends ListenerSetup {
   readonly methods: Methods;
   readonly service: Service;
   readonly log: ApiLog;

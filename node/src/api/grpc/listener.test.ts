@@ -25,7 +25,7 @@ async function listen(...flags: readonly string[]) {
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;
   const source = { current, start: () => undefined };
   const setup = { service, limits, timeouts, tlsMode, log, metrics, certificate: source };
-  const server = new GrpcServer({ methods: etcdMethods, ...setup, portDistance: 0 });
+  const server = new GrpcServer({ methods: etcdMethods, ...setup });
   const port = Number((await server.listen("127.0.0.1", 0)).split(":")[1]);
   return {
     port,

@@ -1,4 +1,5 @@
 /** A call as its method sees it: the caller, the deadline and the memory of its response. */
+import { timingSafeEqual } from "node:crypto";
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
 import { ApiError, type Identity, type MemoryClient, type Service } from "../../service/index.ts";
 import type { Call, Client } from "../rpc/index.ts";
@@ -43,7 +44,7 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
 }
 
 /** What all calls of a server share. */
-export interface Shared extends Pick<Call, "service" | "limits" | "portDistance"> {
+export interface Shared extends Pick<Call, "service" | "limits"> {
   readonly timeouts: TimeoutsConfig;
 }
 
@@ -55,16 +56,26 @@ interface Request {
   readonly isStream: boolean;
 }
 
+/**
+ * The latest login on each gRPC connection. Its token doesn't expire on that connection, which has
+ * presented the password. python-etcd3 logs in only once, and etcd's default tokens last while
+ * they're in use (server/auth/simple_token.go).
+ */
+const logins = new WeakMap<
+  object,
+  { readonly authorization: Buffer; readonly identity: Identity }
+>();
+
 export class NodeCall implements Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
-  readonly portDistance: number;
   readonly peer: Call["peer"];
   readonly client: Client;
   readonly needsLeader: boolean;
   readonly deadlineMs: number;
   readonly #origin: Origin;
   readonly #authorization: string | undefined;
+  readonly #isGrpc: boolean;
   /** Set by the server once it has authenticated the call. */
   owner: MemoryClient = null;
   #heldBytes = 0;
@@ -74,7 +85,6 @@ export class NodeCall implements Call {
     const askedMs = isStream ? null : readTimeout(headers);
     this.service = shared.service;
     this.limits = shared.limits;
-    this.portDistance = shared.portDistance;
     this.peer = origin.peer;
     this.client = client;
     this.needsLeader =
@@ -82,13 +92,17 @@ export class NodeCall implements Call {
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
     this.#origin = origin;
     this.#authorization = authorizationOf(headers);
+    this.#isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
   }
 
   identify(): Identity {
     const { gate } = this.service;
     const { certificate } = this.#origin;
     if (this.#authorization !== undefined || certificate === null) {
-      return gate.authenticate(this.#authorization, null, this.peer);
+      return (
+        gate.resume(this.owner ?? this.#findLogin(), this.peer) ??
+        gate.authenticate(this.#authorization, null, this.peer)
+      );
     }
     try {
       return gate.authenticateCertificate(certificate, this.peer);
@@ -99,6 +113,23 @@ export class NodeCall implements Call {
       const detail = "kvcluster: the client's certificate has expired";
       throw new GrpcError(statusCodes.unavailable, detail);
     }
+  }
+
+  loggedIn(token: string, identity: Identity): void {
+    if (!this.#isGrpc) return;
+    const { connection } = this.#origin;
+    connection.isAuthenticated = true;
+    logins.set(connection, { authorization: Buffer.from(`Bearer ${token}`), identity });
+  }
+
+  #findLogin(): Identity | null {
+    const login = logins.get(this.#origin.connection);
+    if (login === undefined) return null;
+    const sent = Buffer.from(this.#authorization ?? "");
+    const { authorization, identity } = login;
+    return sent.length === authorization.length && timingSafeEqual(sent, authorization)
+      ? identity
+      : null;
   }
 
   hold(bytes: number): void {

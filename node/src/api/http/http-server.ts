@@ -401,7 +401,8 @@ export class ApiServer {
     const idempotency = readIdempotency(route.method, target, { headers, body: bytes });
     return {
       caller: { identity, peer: socket, deadlineMs: remainingMs, ...idempotency },
-      identify: () => identify(this.setup, exchange, headers),
+      identify: () =>
+        service.gate.resume(identity, socket) ?? identify(this.setup, exchange, headers),
       service,
       limits,
       headers,

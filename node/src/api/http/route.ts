@@ -69,7 +69,7 @@ export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 type Access = Verb | "token" | "public";
 
 interface RouteOptions<Query extends TProperties, Body>
-  extends Pick<BodyRules, "emptyBody" | "partsLimit"> {
+  extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit"> {
   readonly method: Method;
   /** In fastify's syntax: `/v1/cluster/members/:id`. */
   readonly url: string;
@@ -134,6 +134,7 @@ export function route<Query extends TProperties, Body>(options: RouteOptions<Que
     bodyType: schema.body === undefined ? "none" : isBinary(schema.body) ? "value" : "json",
     emptyBody,
     partsLimit,
+    jsonBytesMax: options.jsonBytesMax,
     schema: {
       ...schema,
       ...(params === undefined ? {} : { params: fields(params) }),

@@ -44,10 +44,10 @@ export interface Client {
 export interface Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
-  /** This API's port minus that of HTTP. */
-  readonly portDistance: number;
   /** Checks the client's token again: a stream may outlast it. @throws ApiError */
   identify(): Identity;
+  /** Reports that a user has logged in on this connection. */
+  loggedIn(token: string, identity: Identity): void;
   readonly peer: Caller["peer"];
   /** The client sent `hasleader` (etcd's `WithRequireLeader`). */
   readonly needsLeader: boolean;

@@ -106,6 +106,7 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   MEMBER_NOT_FOUND: etcdErrors.memberNotFound,
   // A client without a token tries `invalid auth token` a hundred times.
   UNAUTHENTICATED: etcdErrors.noUser,
+  LOGIN_FAILED: etcdErrors.authFailed,
   TOKEN_INVALID: invalidToken,
   TOKEN_EXPIRED: invalidToken,
   TOKEN_NOT_YET_VALID: invalidToken,

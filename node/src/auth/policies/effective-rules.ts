@@ -2,7 +2,13 @@
  * Describes the effective access rules for administrators: all of them, or those that allow one
  * action. It uses the same functions as request authorization. Pure.
  */
-import type { AccessRules, Claims, KeyInForce, PolicyInForce } from "@kvcluster/protocol";
+import {
+  type AccessRules,
+  type Claims,
+  type KeyInForce,
+  type PolicyInForce,
+  USER_ISSUER,
+} from "@kvcluster/protocol";
 import { type Action, ApiError, type RulesFilter } from "../../service/index.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
 import { type AuthRules, CERTIFICATE_ISSUER } from "../tokens/verifier.ts";
@@ -47,6 +53,11 @@ export function findUnmatchableReason(
   const [claim] = Object.keys(others);
   if (claim !== undefined && issuers.every((issuer) => issuer === CERTIFICATE_ISSUER)) {
     return `a certificate has no claim ${claim}, only iss and sub`;
+  }
+  if (issuers.includes(USER_ISSUER)) {
+    const names = [...rules.policies.users.keys()];
+    if (names.some((name) => matchesPolicy(policy, { iss: USER_ISSUER, sub: name }))) return null;
+    if (issuers.length === 1) return "no user matches it; users have only the claims iss and sub";
   }
   return findMissingKey(rules, issuers);
 }

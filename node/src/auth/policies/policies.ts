@@ -13,6 +13,7 @@ import {
 import { type Document, isMap, isScalar, parseDocument as parseYaml, visit } from "yaml";
 import { AuthConfigurationError } from "../failures.ts";
 import { isJsonObject, type JsonObject } from "../tokens/jws.ts";
+import { compileUsers, type Users } from "../users/credentials.ts";
 import { compileGrant, findPrefixProblem, type KeyGrant } from "./grants.ts";
 import { createChecker } from "./schema-check.ts";
 
@@ -36,9 +37,10 @@ export interface CompiledPolicy {
 export interface PolicySet {
   readonly policies: readonly CompiledPolicy[];
   readonly quotas: readonly Quota[];
+  readonly users: Users;
 }
 
-export const noPolicies: PolicySet = { policies: [], quotas: [] };
+export const noPolicies: PolicySet = { policies: [], quotas: [], users: new Map() };
 
 /** Deeper than any claim in use; bounds the ways in which a dotted name can be read. */
 const PATH_SEGMENTS_MAX = 8;
@@ -158,7 +160,8 @@ export function parsePolicies(text: string, source: string): PolicySet {
       throw new AuthConfigurationError(`${source}: quota "${quota.prefix}": ${problem}`);
     }
   }
-  return { policies: document.policies.map(compilePolicy), quotas };
+  const users = compileUsers(document.users ?? [], source);
+  return { policies: document.policies.map(compilePolicy), quotas, users };
 }
 
 /**

@@ -38,9 +38,14 @@ function isMeantForUs(audience: unknown, audiences: readonly string[]): boolean 
 }
 
 /** Says whether the window is open now. `exp` itself is already too late (RFC 7519 §4.1.4). */
-export function checkWindow(window: ValidityWindow, nowMs: number): AuthFailure | null {
-  if (nowMs < window.notBeforeMs) return reject("tokenNotYetValid", "nbf is in the future");
-  if (nowMs >= window.notAfterMs) return reject("tokenExpired", "exp has passed");
+export function checkWindow(
+  window: Omit<CheckedClaims, "type">,
+  nowMs: number,
+): AuthFailure | null {
+  const { subject } = window;
+  if (nowMs < window.notBeforeMs)
+    return reject("tokenNotYetValid", "nbf is in the future", subject);
+  if (nowMs >= window.notAfterMs) return reject("tokenExpired", "exp has passed", subject);
   return null;
 }
 
@@ -86,9 +91,10 @@ export function checkClaims(
   }
   const tooLong = checkLifetime(times, limits);
   if (tooLong !== null) return tooLong;
-  const window: ValidityWindow = {
+  const window = {
+    subject: sub ?? "",
     notBeforeMs: times.nbf * 1000 - skewMs,
     notAfterMs: times.exp * 1000 + skewMs,
   };
-  return checkWindow(window, nowMs) ?? { type: "claims", subject: sub ?? "", ...window };
+  return checkWindow(window, nowMs) ?? { type: "claims", ...window };
 }

@@ -2,7 +2,7 @@
  * From an Authorization header to an identity with its grants. A verified token is remembered until
  * it expires (token-cache.ts), but its validity period is checked at every use.
  */
-import { kvClaimSchema } from "@kvcluster/protocol";
+import { kvClaimSchema, USER_ISSUER } from "@kvcluster/protocol";
 import type { ClientCertificate, Identity } from "../../service/index.ts";
 import { type AuthFailure, reject } from "../failures.ts";
 import type { KeyGrant } from "../policies/grants.ts";
@@ -13,8 +13,10 @@ import {
   type PolicySet,
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
+import { findCredential } from "../users/credentials.ts";
+import { loginKey } from "../users/login-tokens.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
-import { type JsonObject, parseCompactToken } from "./jws.ts";
+import { type CompactToken, type JsonObject, parseCompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 import { verifySignature } from "./signature.ts";
 import { createTokenCache } from "./token-cache.ts";
@@ -33,6 +35,8 @@ export interface AuthRules {
   readonly policies: PolicySet;
   /** Some clients may show a certificate instead of a token. Left out: none may. */
   readonly takesCertificates?: boolean;
+  /** The peer secrets. The first one signs the tokens of users, and all verify them. */
+  readonly loginSecrets?: readonly Uint8Array[];
 }
 
 export interface VerifierLimits extends ClaimLimits {
@@ -51,6 +55,8 @@ export interface VerifierCounters {
 export interface Verifier {
   verify(authorization: string | undefined, nowMs: number): VerifiedIdentity | AuthFailure;
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
+  /** Returns a user's identity under the current rules, even if its token has expired. */
+  resume(identity: VerifiedIdentity): VerifiedIdentity | AuthFailure;
   /** Takes other rules and forgets every token that was verified under the old ones. */
   setRules(rules: AuthRules): void;
   readonly rules: AuthRules;
@@ -94,6 +100,30 @@ function grantsOfClaim(
   return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
 }
 
+/** The grants and limits of an identity that has no claims but these two. */
+function accessOf({ policies }: AuthRules, iss: string, sub: string) {
+  const claims = { iss, sub };
+  return { grants: grantsOfPolicies(policies, claims), limits: limitsOfPolicies(policies, claims) };
+}
+
+/** No configured key can sign for a user. */
+function keysFor(
+  { claims, keyId }: CompactToken,
+  { keys, policies, loginSecrets = [] }: AuthRules,
+): readonly VerificationKey[] | AuthFailure {
+  if (claims["iss"] !== USER_ISSUER) return keys;
+  const credential = findCredential(policies.users, claims["sub"], keyId);
+  if (credential === undefined) return reject("passwordRemoved", "no password has the token's kid");
+  return loginSecrets.map((secret) => loginKey(credential, secret));
+}
+
+function resumeUser(identity: VerifiedIdentity, rules: AuthRules): VerifiedIdentity | AuthFailure {
+  const { subject, credentialId } = identity;
+  return findCredential(rules.policies.users, subject, credentialId) === undefined
+    ? reject("passwordRemoved", "the user or its password was removed", subject)
+    : { ...identity, ...accessOf(rules, USER_ISSUER, subject) };
+}
+
 function verifyToken(
   token: string,
   context: { readonly rules: AuthRules; readonly limits: VerifierLimits; readonly nowMs: number },
@@ -101,13 +131,19 @@ function verifyToken(
   const { rules, limits, nowMs } = context;
   const parsed = parseCompactToken(token, limits.tokenCharsMax);
   if (parsed.type === "rejected") return parsed;
-  const signed = verifySignature(parsed, rules.keys);
+  const keys = keysFor(parsed, rules);
+  if ("type" in keys) return keys;
+  const signed = verifySignature(parsed, keys);
   if (signed.type === "rejected") return signed;
   const { key } = signed;
   const checked = checkClaims(parsed.claims, { key, limits, nowMs });
   if (checked.type === "rejected") return checked;
   const { subject, notBeforeMs, notAfterMs } = checked;
   const about = { subject, issuer: key.issuer, keyName: key.name, notBeforeMs, notAfterMs };
+  if (key.issuer === USER_ISSUER && key.keyId !== null) {
+    const access = accessOf(rules, USER_ISSUER, subject);
+    return { type: "identity", ...about, ...access, credentialId: key.keyId };
+  }
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
   const grants = [...ownGrants, ...grantsOfPolicies(rules.policies, parsed.claims)];
@@ -119,6 +155,7 @@ function verifyToken(
 export function createVerifier(initial: AuthRules, limits: VerifierLimits): Verifier {
   const memory = createTokenCache<VerifiedIdentity>(limits.cachedTokensMax);
   let rules = initial;
+  let resumed = new WeakMap<VerifiedIdentity, VerifiedIdentity | AuthFailure>();
   let cacheHits = 0;
   let cacheMisses = 0;
 
@@ -148,17 +185,21 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
   return {
     verify,
     identify: ({ commonName, ...window }, nowMs) => {
-      const claims = { iss: CERTIFICATE_ISSUER, sub: commonName };
       const identity: VerifiedIdentity = {
         type: "identity",
         subject: commonName,
         issuer: CERTIFICATE_ISSUER,
         keyName: CERTIFICATE_ISSUER,
         ...window,
-        grants: grantsOfPolicies(rules.policies, claims),
-        limits: limitsOfPolicies(rules.policies, claims),
+        ...accessOf(rules, CERTIFICATE_ISSUER, commonName),
       };
       return checkWindow(identity, nowMs) ?? identity;
+    },
+    resume: (identity) => {
+      const current = resumed.get(identity) ?? resumeUser(identity, rules);
+      resumed.set(identity, current);
+      if (current.type === "identity") resumed.set(current, current);
+      return current;
     },
     get rules() {
       return rules;
@@ -166,6 +207,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
     setRules: (next) => {
       rules = next;
       memory.forgetAll();
+      resumed = new WeakMap();
     },
     forgetHeaders: () => memory.forgetHeaders(),
     counters: () => ({ cacheHits, cacheMisses, cachedTokens: memory.size() }),

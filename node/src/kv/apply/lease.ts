@@ -99,6 +99,17 @@ export function applyGrant(
   return { type: "granted", revision: view.revision, lease };
 }
 
+function hasKeyOutside(
+  view: StateView,
+  { lease, prefixes }: Extract<Command, { readonly type: "revokeLease" }>,
+): boolean {
+  if (prefixes === undefined) return false;
+  for (const { key } of view.leased(lease)) {
+    if (!prefixes.some((prefix) => prefix.every((byte, at) => key[at] === byte))) return true;
+  }
+  return false;
+}
+
 export function applyLeaseEnd(
   view: StateView,
   sink: EffectSink,
@@ -109,6 +120,9 @@ export function applyLeaseEnd(
   if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
   if (!isDue(command, stored, view.term)) {
     return { type: "deleted", revision: view.revision, count: 0 };
+  }
+  if (command.type === "revokeLease" && hasKeyOutside(view, command)) {
+    return failed(view, "CONDITION_FAILED");
   }
   const revision = nextRevision(view);
   let count = 0;

@@ -35,6 +35,7 @@ import {
   readCheckpoint,
   readExpiry,
   readGrant,
+  readRevocation,
   writeCheckpoint,
   writeLeaseCommand,
 } from "./lease.ts";
@@ -258,7 +259,7 @@ function bodyBytes(command: Command): number {
     case "grantLease":
       return 24 + command.owner.length;
     case "revokeLease":
-      return 8;
+      return (command.prefixes ?? []).reduce((sum, { length }) => sum + 4 + length, 12);
     case "expireLease":
       return 24;
     case "idempotent":
@@ -394,7 +395,7 @@ function readBody(reader: ByteReader, number: number): Command {
     case COMMAND_NUMBERS.grantLease:
       return readGrant(reader);
     case COMMAND_NUMBERS.revokeLease:
-      return { type: "revokeLease", lease: reader.big64() };
+      return readRevocation(reader);
     case COMMAND_NUMBERS.expireLease:
       return readExpiry(reader);
     case COMMAND_NUMBERS.idempotent:

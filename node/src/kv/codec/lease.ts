@@ -58,7 +58,19 @@ export function writeLeaseCommand(writer: ByteWriter, command: Grant | Revocatio
     writer.u64(command.ttlMs).text(command.owner).u32(command.leasesMax);
   } else if (command.type === "expireLease") {
     writer.u64(command.term).u64(command.grantedAt);
+  } else {
+    const { prefixes = [] } = command;
+    writer.u32(prefixes.length);
+    for (const prefix of prefixes) writer.bytes(prefix);
   }
+}
+
+/** @throws DecodeError */
+export function readRevocation(reader: ByteReader): Revocation {
+  const lease = reader.big64();
+  const prefixes: Uint8Array[] = [];
+  for (let left = reader.u32(); left > 0; left -= 1) prefixes.push(reader.bytes());
+  return { type: "revokeLease", lease, ...(prefixes.length === 0 ? {} : { prefixes }) };
 }
 
 /** @throws DecodeError */

@@ -19,6 +19,7 @@ import {
   keyWithLease,
   LEASE_ID_MAX,
   leaseAt,
+  leasedKey,
   leasedRange,
   leaseKey,
   RECORDS_PER_BLOCK,
@@ -145,9 +146,10 @@ export class EngineReader implements StateReader {
     return { id: leaseAt(key), ...lease };
   }
 
-  leasedKeys(lease: bigint): readonly Uint8Array[] {
+  leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[] {
     this.#assertOpen();
-    const rows = firstRows(this.#engine, leasedRange(lease), Number.POSITIVE_INFINITY);
+    const range = { ...leasedRange(lease), start: leasedKey(lease, from), cached: true };
+    const rows = firstRows(this.#engine, range, max);
     return rows.map(({ key }) => keyWithLease(key));
   }
 

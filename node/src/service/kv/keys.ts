@@ -17,6 +17,7 @@ import type { HistoryWindow, KeyValue } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
+import type { LeaseUse } from "../lease/rights.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Semaphore } from "../limits/semaphore.ts";
 import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
@@ -280,7 +281,7 @@ export class Keys {
   async #checkLeases(
     caller: Caller,
     replica: ReplicaPort,
-    leases: readonly bigint[],
+    leases: readonly LeaseUse[],
   ): Promise<Proposed | null> {
     const [error] = (await this.#leases.findDenied(caller, leases)).values();
     if (error === undefined) return null;

@@ -188,7 +188,7 @@ export class Transactions {
     // A lease matters only if its put runs.
     const allowed = rewrite(request, {
       comparison: (one) => one,
-      put: (put) => (leasesOfOne(put).some((id) => denied.has(id)) ? LEASE_DENIED : put),
+      put: (put) => (leasesOfOne(put).some(({ lease }) => denied.has(lease)) ? LEASE_DENIED : put),
     });
     const { result, isRepeated } = await this.#commit(call, allowed);
     if (result.type === "transaction") {

@@ -13,6 +13,7 @@ import type {
 import type { ReadFailure } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyRange, Permission } from "../authorization.ts";
+import type { LeaseUse } from "../lease/rights.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
@@ -70,17 +71,17 @@ export function permissionsFor(write: Write): readonly Permission[] {
   }
 }
 
-const noLeases: readonly bigint[] = [];
+const noLeases: readonly LeaseUse[] = [];
 
 /** The leases that a write attaches keys to. */
-export function leasesOf(write: Write): readonly bigint[] {
+export function leasesOf(write: Write): readonly LeaseUse[] {
   if (write.type === "put") return leasesOfOne(write);
-  return write.type === "batch" ? [...new Set(write.operations.flatMap(leasesOfOne))] : noLeases;
+  return write.type === "batch" ? write.operations.flatMap(leasesOfOne) : noLeases;
 }
 
-export function leasesOfOne(operation: PutOperation | DeleteOperation): readonly bigint[] {
+export function leasesOfOne(operation: PutOperation | DeleteOperation): readonly LeaseUse[] {
   return operation.type === "put" && typeof operation.lease === "bigint"
-    ? [operation.lease]
+    ? [{ lease: operation.lease, key: operation.key }]
     : noLeases;
 }
 

@@ -1,20 +1,22 @@
 /**
- * Leases, for every API, with the semantics of etcd's Lease service. Unlike in etcd, a lease
- * belongs to the identity that created it. Only its owner or an administrator can renew it, revoke
- * it or attach keys to it.
+ * Leases, for every API, with the semantics of etcd's Lease service. rights.ts decides who may use
+ * a lease.
  */
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../../config/index.ts";
 import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
 import type { LeaseQuery, LeaseRow } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import { ADMIN_PERMISSIONS, type Caller, type Gate } from "../gate.ts";
+import type { Caller, Gate } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
+import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { ReplicaPort } from "../replica/port.ts";
+import { PrefixSet } from "./prefix-set.ts";
+import { findDenial, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.ts";
 
-/** A lease with its remaining time, and those of its keys that the caller may see. */
+/** A lease with its remaining time, and those of its keys that the caller may read. */
 export interface LeaseDetails {
   readonly ttlMs: number;
   /** Counted from the call. */
@@ -30,22 +32,20 @@ function newId(): bigint {
   return id === NO_LEASE ? newId() : id;
 }
 
-/** Both parts, so that two issuers can't name the same owner. */
-function ownerOf({ identity }: Caller): string {
-  return JSON.stringify([identity?.issuer, identity?.subject]);
-}
-
 async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<readonly bigint[]> {
   const leases = await replica.getLeases(ids);
   return ids.filter((_, at) => leases[at] === undefined);
 }
 
-const DENIALS: readonly string[] = ["LEASE_NOT_FOUND", "FORBIDDEN"];
+const KEYS_PER_PAGE = 256;
+/** The memory of a listed key beside its bytes. */
+const KEY_OVERHEAD_BYTES = 64;
 
 export interface LeasesPorts {
   readonly writer: IdempotentWriter;
   readonly limits: LimitsConfig;
   readonly clients: Clients;
+  readonly memory: MemoryBudget;
 }
 
 /** Besides the errors that a method lists, it can throw those of `Gate.authorizeLeases`. */
@@ -54,8 +54,10 @@ export class Leases {
   readonly #writer: IdempotentWriter;
   readonly #limits: LimitsConfig;
   readonly #clients: Clients;
+  readonly #memory: MemoryBudget;
 
-  constructor(gate: Gate, { writer, limits, clients }: LeasesPorts) {
+  constructor(gate: Gate, { writer, limits, clients, memory }: LeasesPorts) {
+    this.#memory = memory;
     this.#gate = gate;
     this.#writer = writer;
     this.#limits = limits;
@@ -111,7 +113,7 @@ export class Leases {
     { lease, ttlMs }: { readonly lease: bigint | null; readonly ttlMs: number },
   ): Promise<bigint> {
     const id = lease ?? newId();
-    const owned: Lease = { ttlMs, owner: ownerOf(caller) };
+    const owned: Lease = { ttlMs, owner: this.#prefixes(caller, "write").encode() };
     const { leasesMax } = this.#limits;
     const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
     const { result } = await this.#writer.propose(replica, caller, command);
@@ -125,12 +127,9 @@ export class Leases {
   }
 
   /** Revokes a lease that no client knows of. If that fails, the lease expires by itself. */
-  async discard(
-    { identity, deadlineMs }: Caller,
-    replica: ReplicaPort,
-    lease: bigint,
-  ): Promise<void> {
-    const ended = replica.propose({ type: "revokeLease", lease }, deadlineMs);
+  async discard(caller: Caller, replica: ReplicaPort, lease: bigint): Promise<void> {
+    const { identity, deadlineMs } = caller;
+    const ended = replica.propose(this.#revocation(caller, lease), deadlineMs);
     await ended.then(
       () => identity && this.#clients.endLease(identity, lease),
       () => undefined,
@@ -138,20 +137,21 @@ export class Leases {
   }
 
   /**
-   * Resets a lease to its full TTL.
+   * Resets a lease to its full TTL. A renewal is ordered at its permission check: a key that is
+   * attached while it's in flight joins the renewed lease.
    *
    * @returns a lower bound on its remaining time in ms, counted from the call
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
   async renew(caller: Caller, id: bigint): Promise<number> {
-    const { replica } = await this.#find(caller, id);
+    const replica = await this.#authorize(caller, id);
     return await this.#query(replica, { lease: id, renews: true }, caller);
   }
 
   /**
    * Renews many leases with one read barrier and one request to the leader.
    *
-   * @returns the remaining time of each in ms, or 0 if it's missing or has another owner; and a
+   * @returns the remaining time of each in ms, or 0 if it's missing or forbidden; and a
    * revision from before the renewals that includes every write acknowledged before the call
    * @throws ApiError FORBIDDEN, or ReplicaError
    */
@@ -159,7 +159,10 @@ export class Leases {
     caller: Caller,
     ids: readonly bigint[],
   ): Promise<{ readonly remainingMs: readonly number[]; readonly revision: number }> {
-    const denied = await this.findDenied(caller, ids);
+    const denied = await this.findDenied(
+      caller,
+      ids.map((lease) => ({ lease })),
+    );
     const replica = this.#gate.authorizeLeases(caller);
     const { revision } = await replica.summary();
     const renew = async (lease: bigint): Promise<number> =>
@@ -167,17 +170,48 @@ export class Leases {
     return { remainingMs: await Promise.all(ids.map(renew)), revision };
   }
 
-  /** Reads a lease linearizably. @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError */
-  async get(caller: Caller, id: bigint): Promise<LeaseDetails> {
-    const { replica, ttlMs } = await this.#find(caller, id);
+  /**
+   * Reads any lease linearizably, for any authenticated client. Many keys take several reads, so a
+   * key that is attached or deleted meanwhile may or may not be listed.
+   * @throws ApiError LEASE_NOT_FOUND, OVERLOADED if the keys don't fit in memory, or ReplicaError
+   */
+  async get(
+    caller: Caller,
+    id: bigint,
+    { withKeys }: { readonly withKeys: boolean },
+  ): Promise<LeaseDetails> {
+    const replica = this.#gate.authorizeLeaseReads(caller);
+    await replica.readBarrier(caller.deadlineMs);
+    const [lease] = await replica.getLeases([id]);
+    if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
     const remainingMs = await this.#query(replica, { lease: id, renews: false }, caller);
     await replica.readBarrier(caller.deadlineMs);
-    // An administrator, or the owner with another token, may have attached keys of any prefix.
-    const isVisible = (start: Uint8Array): boolean =>
-      (["admin", "write", "read"] as const).some((verb) =>
-        this.#gate.allows(caller, { verb, ranges: [{ start, end: null }] }),
-      );
-    return { ttlMs, remainingMs, keys: (await replica.leasedKeys(id)).filter(isVisible) };
+    const keys = withKeys ? await this.#readableKeys(caller, replica, id) : [];
+    return { ttlMs: lease.ttlMs, remainingMs, keys };
+  }
+
+  async #readableKeys(caller: Caller, replica: ReplicaPort, id: bigint): Promise<Uint8Array[]> {
+    const keys: Uint8Array[] = [];
+    let heldBytes = 0;
+    try {
+      for (const prefix of this.#prefixes(caller, "read").prefixes) {
+        const wanted = PrefixSet.of([prefix]);
+        for (let from = prefix; ; ) {
+          const read = await replica.leasedKeys(id, from, KEYS_PER_PAGE);
+          const page = read.filter((key) => wanted.has(key));
+          const bytes = page.reduce((sum, key) => sum + key.length + KEY_OVERHEAD_BYTES, 0);
+          this.#memory.responses.reserve(caller.identity, bytes, heldBytes);
+          heldBytes += bytes;
+          keys.push(...page);
+          const last = page[KEYS_PER_PAGE - 1];
+          if (last === undefined) break;
+          from = Buffer.concat([last, Buffer.alloc(1)]);
+        }
+      }
+      return keys;
+    } finally {
+      this.#memory.responses.release(caller.identity, heldBytes);
+    }
   }
 
   /**
@@ -187,16 +221,11 @@ export class Leases {
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
   async revoke(caller: Caller, id: bigint): Promise<{ revision: number; deleted: number }> {
-    const { replica } = await this.#find(caller, id);
-    const ranges = (await replica.leasedKeys(id)).map((start) => ({ start, end: null }));
-    try {
-      if (ranges.length > 0) this.#gate.authorize(caller, [{ verb: "write", ranges }]);
-    } catch (cause) {
-      if (!(cause instanceof ApiError && cause.code === "FORBIDDEN")) throw cause;
-      // Its message names a key that the caller must not see.
-      throw new ApiError("FORBIDDEN", `This token needs "write" on all keys of lease ${id}.`);
+    const replica = await this.#authorize(caller, id);
+    const result = await replica.propose(this.#revocation(caller, id), caller.deadlineMs);
+    if (result.type === "failed" && result.code === "CONDITION_FAILED") {
+      throw this.#gate.denyLease(caller, id, NEEDS_ALL_KEYS);
     }
-    const result = await replica.propose({ type: "revokeLease", lease: id }, caller.deadlineMs);
     if (result.type === "failed") throw rejectionOf(result.code, result.revision);
     if (result.type !== "deleted") throw new Error(`revoking a lease returned ${result.type}`);
     if (caller.identity !== null) this.#clients.endLease(caller.identity, id);
@@ -204,56 +233,77 @@ export class Leases {
   }
 
   /**
-   * Lists at most `max` leases of all owners from an ID on, for an administrator.
-   * @throws ApiError FORBIDDEN, or ReplicaError
+   * Lists at most `max` leases from an ID on. It omits those with a key that the caller may not
+   * read, unless the caller is an administrator.
+   * @throws ApiError DEADLINE_EXCEEDED, or ReplicaError
    */
   async list(caller: Caller, from: bigint, max: number): Promise<readonly LeaseRow[]> {
-    const replica = this.#gate.authorize(caller, ADMIN_PERMISSIONS);
+    const endsAtMs = performance.now() + caller.deadlineMs;
+    const replica = this.#gate.authorizeLeaseReads(caller);
     await replica.readBarrier(caller.deadlineMs);
-    return await replica.listLeases(from, max);
+    const readable = this.#prefixes(caller, "read");
+    if (readable.hasAllKeys || this.#gate.allows(caller, { verb: "admin", ranges: [] })) {
+      return await replica.listLeases(from, max);
+    }
+    const visible: LeaseRow[] = [];
+    for (let next = from; performance.now() < endsAtMs; ) {
+      const last = await this.#memory.pages.run(caller.identity, caller.deadlineMs, async () => {
+        const page = await replica.listLeases(next, max);
+        const keys = await Promise.all(page.map(({ id }) => locateKeys(replica, id, readable)));
+        visible.push(...page.filter((_, at) => keys[at] !== "outside"));
+        return page[max - 1];
+      });
+      if (last === undefined || visible.length >= max) return visible.slice(0, max);
+      next = last.id + 1n;
+    }
+    throw new ApiError("DEADLINE_EXCEEDED", "timed out while skipping other clients' leases");
   }
 
   /**
-   * The leases to which the caller can't attach keys, each with the reason: LEASE_NOT_FOUND, or
-   * FORBIDDEN if it has another owner.
+   * Returns the leases that the caller can't use, with their errors: LEASE_NOT_FOUND or FORBIDDEN.
    * @throws ReplicaError
    */
-  async findDenied(caller: Caller, ids: readonly bigint[]): Promise<ReadonlyMap<bigint, ApiError>> {
+  async findDenied(
+    caller: Caller,
+    uses: readonly LeaseUse[],
+  ): Promise<ReadonlyMap<bigint, ApiError>> {
     const denied = new Map<bigint, ApiError>();
-    if (ids.length === 0) return denied;
+    if (uses.length === 0) return denied;
     const replica = this.#gate.authorizeLeases(caller);
-    // A replica that lags may still have an earlier lease with the same ID and another owner.
+    // A replica that lags may lack keys, or still have an earlier lease with the same ID.
     await replica.readBarrier(caller.deadlineMs);
-    const distinct = [...new Set(ids)];
-    const leases = await replica.getLeases(distinct);
-    for (const [at, id] of distinct.entries()) {
-      try {
-        this.#owned(caller, leases[at]);
-      } catch (error) {
-        const isDenied = error instanceof ApiError && DENIALS.includes(error.code);
-        if (!isDenied) throw error;
-        denied.set(id, error);
+    const writable = this.#prefixes(caller, "write");
+    const byLease = Map.groupBy(uses, ({ lease }) => lease);
+    const leases = await replica.getLeases([...byLease.keys()]);
+    const checks = Array.from(byLease, async ([id, own], at) => {
+      const lease = leases[at];
+      if (lease === undefined) {
+        denied.set(id, rejectionOf("LEASE_NOT_FOUND", 0));
+        return;
       }
-    }
+      const attached = own.flatMap(({ key }) => (key === undefined ? [] : [key]));
+      const denial = await findDenial(replica, lease, { writable, attached });
+      if (denial !== null) denied.set(id, this.#gate.denyLease(caller, id, denial));
+    });
+    await Promise.all(checks);
     return denied;
   }
 
-  async #find(
-    caller: Caller,
-    id: bigint,
-  ): Promise<{ readonly replica: ReplicaPort; readonly ttlMs: number }> {
-    const replica = this.#gate.authorizeLeases(caller);
-    // As in `findDenied`, the owner must be current.
-    await replica.readBarrier(caller.deadlineMs);
-    const [lease] = await replica.getLeases([id]);
-    return { replica, ttlMs: this.#owned(caller, lease).ttlMs };
+  /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
+  async #authorize(caller: Caller, lease: bigint): Promise<ReplicaPort> {
+    const [error] = (await this.findDenied(caller, [{ lease }])).values();
+    if (error !== undefined) throw error;
+    return this.#gate.authorizeLeases(caller);
   }
 
-  /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
-  #owned(caller: Caller, lease: LeaseRow | undefined): LeaseRow {
-    if (lease === undefined) throw rejectionOf("LEASE_NOT_FOUND", 0);
-    if (lease.owner !== ownerOf(caller)) this.#gate.authorize(caller, ADMIN_PERMISSIONS);
-    return lease;
+  /** The state machine checks the keys again: one may be attached before the entry commits. */
+  #revocation(caller: Caller, lease: bigint): Command {
+    const { hasAllKeys, prefixes } = this.#prefixes(caller, "write");
+    return { type: "revokeLease", lease, ...(hasAllKeys ? {} : { prefixes }) };
+  }
+
+  #prefixes(caller: Caller, verb: "read" | "write"): PrefixSet {
+    return PrefixSet.of(this.#gate.prefixesOf(caller, verb));
   }
 
   async #query(replica: ReplicaPort, query: LeaseQuery, { deadlineMs }: Caller): Promise<number> {

@@ -91,8 +91,8 @@ export class LocalReplica implements ReplicaPort {
     return this.driver.reader.leases(from, max);
   }
 
-  async leasedKeys(id: bigint): Promise<readonly Uint8Array[]> {
-    return this.driver.reader.leasedKeys(id);
+  leasedKeys(id: bigint, from: Uint8Array, max: number): Promise<readonly Uint8Array[]> {
+    return this.#tasks.run(() => this.driver.reader.leasedKeys(id, from, max));
   }
 
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {

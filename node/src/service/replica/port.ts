@@ -146,8 +146,8 @@ export interface ReplicaPort {
   /** Lists at most `max` leases whose ID is `from` or higher, ordered by ID. */
   listLeases(from: bigint, max: number): Promise<readonly LeaseRow[]>;
 
-  /** Lists all keys that are attached to a lease. The state machine limits their number. */
-  leasedKeys(id: bigint): Promise<readonly Uint8Array[]>;
+  /** Lists the first `max` keys of a lease that are `from` or higher, in order. */
+  leasedKeys(id: bigint, from: Uint8Array, max: number): Promise<readonly Uint8Array[]>;
 
   /**
    * Asks the leader how long a lease has left, and renews it if the request says so.

@@ -136,7 +136,7 @@ test("leases are restored with their keys, for the next leader to begin their ti
       assert.deepEqual(reader.leases(1n, 9), [
         { id: lease, ...owned, grantedAt: ENTRIES + 1, idleSinceMs: null },
       ]);
-      assert.deepEqual(reader.leasedKeys(lease).map(textOf), ["leased"]);
+      assert.deepEqual(reader.leasedKeys(lease, new Uint8Array(0), 9).map(textOf), ["leased"]);
       const [end] = commandEntries(ENTRIES + 3, [{ type: "revokeLease", lease }]);
       assert.ok(end !== undefined);
       const { leases } = await write(opened, end);

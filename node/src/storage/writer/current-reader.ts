@@ -70,9 +70,9 @@ export class CurrentReader implements StateReader {
     }
   }
 
-  leasedKeys(lease: bigint): readonly Uint8Array[] {
+  leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[] {
     try {
-      return this.#current.reader.leasedKeys(lease);
+      return this.#current.reader.leasedKeys(lease, from, max);
     } catch (error) {
       throw this.#reported(error);
     }

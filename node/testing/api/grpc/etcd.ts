@@ -122,7 +122,6 @@ export function makeServer({ setup }: Api): GrpcServer {
     log,
     certificate: setup.certificate,
     tlsMode,
-    portDistance: 2379 - 5000,
   });
 }
 

@@ -90,6 +90,7 @@ export async function makeApiWith(
   const node = new MemoryNode();
   const auth = await openAuth({
     config: config.auth,
+    peers: { secretFile: directory.write("peer-secret", secret), ownName: node.name },
     log: logger,
     nowMs: () => Date.now(),
   });

@@ -83,6 +83,8 @@ export interface BodyRules {
   readonly bodyType: "none" | "value" | "json";
   /** The JSON document that an empty body stands for. By default, an empty body is rejected. */
   readonly emptyBody?: object | undefined;
+  /** Replaces `limits.bodyBytesMax`. */
+  readonly jsonBytesMax?: number | undefined;
   /** Replaces the default of 1,024 parts. */
   readonly partsLimit?: ((limits: LimitsConfig) => PartsLimit) | undefined;
 }
@@ -96,7 +98,7 @@ export function bodyBytesMax(route: BodyRules | null, limits: LimitsConfig): num
     case "value":
       return limits.valueBytesMax;
     case "json":
-      return limits.bodyBytesMax;
+      return route.jsonBytesMax ?? limits.bodyBytesMax;
     case "none":
     case undefined:
       return IGNORED_BODY_BYTES_MAX;

@@ -102,6 +102,9 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     },
   },
   INVALID_BODY: { request: batchOf([]) },
+  LOGIN_FAILED: {
+    request: { method: "POST", url: "/v1/login", payload: { name: "a", password: "b" } },
+  },
   INVALID_CONTINUE: { request: { url: "/v1/kv?prefix=&continue=AAAA" } },
   NOT_FOUND: { request: { url: "/v2" } },
   METHOD_NOT_ALLOWED: { request: { method: "POST", url: "/v1/kv/a" } },

@@ -1,9 +1,11 @@
-/** Permissions: the caller's own and, for administrators, all rules. */
+/** Logins, and permissions: the caller's own and, for administrators, all rules. */
 import {
   accessResponseSchema,
   accessRulesSchema,
   type Claims,
   claimsSchema,
+  loginRequestSchema,
+  loginResponseSchema,
   verbs,
 } from "@kvcluster/protocol";
 import Type from "typebox";
@@ -57,7 +59,26 @@ function readFilter(query: QueryOf<typeof rulesParameters>): RulesFilter {
 
 const noKey = new Uint8Array(0);
 
+/** Unauthenticated clients must not be able to send large bodies. */
+const LOGIN_BYTES_MAX = 4096;
+
 export const accessRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    url: "/v1/login",
+    access: "public",
+    mutates: false,
+    jsonBytesMax: LOGIN_BYTES_MAX,
+    schema: {
+      summary: "Exchange a user's password for a token",
+      body: loginRequestSchema,
+      response: { 200: loginResponseSchema },
+    },
+    handler: async ({ caller, service, body }) => {
+      const { token, ttlMs } = await service.gate.logIn(body, caller.peer);
+      return jsonResponse({ token, ttlMs }, 200, ["cache-control", "no-store"]);
+    },
+  }),
   route({
     method: "GET",
     url: "/v1/access",

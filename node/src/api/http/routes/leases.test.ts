@@ -115,12 +115,11 @@ test("a transaction compares all 64 bits of a lease's ID", async () => {
   assert.equal(response.json().succeeded, true);
 });
 
-test("only its owner and administrators can use a lease", async () => {
+test("a client with other prefixes can't use a lease that has no keys yet", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "18446744073709551615", ttlMs: 5000 }));
   const url = "/v1/leases/18446744073709551615";
   const authorization = api.bearer([{ prefix: "app/", verbs: ["read", "write"] }]);
-  // The tokens of the test have one subject, so the other owner is made by hand.
   await api.node.memory.propose(
     { type: "grantLease", lease: 7n, ttlMs: 5000, owner: "x", leasesMax: 9 },
     1,
@@ -128,7 +127,6 @@ test("only its owner and administrators can use a lease", async () => {
   assert.equal((await api.send({ url, headers: { authorization } })).statusCode, 200);
   const leased = { type: "put", key: "app/a", value: "", lease: "7" };
   for (const request of [
-    { url: "/v1/leases/7" },
     { method: "DELETE", url: "/v1/leases/7" },
     { method: "POST", url: "/v1/leases/7/renew" },
     put("app/a?lease=7"),

@@ -59,7 +59,9 @@ async function respondToList({
 
 async function respondToGet(call: Call): Promise<Response> {
   const id = leaseOf(call);
-  const { ttlMs, remainingMs, keys } = await call.service.leases.get(call.caller, id);
+  const { ttlMs, remainingMs, keys } = await call.service.leases.get(call.caller, id, {
+    withKeys: true,
+  });
   return jsonResponse({ id: String(id), ttlMs, remainingMs, keys: keys.map(keyToJson) });
 }
 
@@ -83,10 +85,10 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/leases",
-    access: "admin",
+    access: "token",
     mutates: false,
     schema: {
-      summary: "List leases",
+      summary: "List the leases whose keys the caller may read",
       querystring: { from: Type.String({ description: "First ID of the page" }) },
       response: { 200: leaseListSchema },
     },
@@ -95,10 +97,10 @@ export const leaseRoutes: readonly Route[] = [
   route({
     method: "GET",
     url: "/v1/leases/:id",
-    access: "write",
+    access: "token",
     mutates: false,
     schema: {
-      summary: "Get a lease's remaining time and its keys",
+      summary: "Get a lease's remaining time, and those of its keys that the caller may read",
       params,
       response: { 200: leaseDetailsSchema },
     },

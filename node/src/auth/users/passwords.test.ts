@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { PasswordChecker, QUEUED_MAX, QUEUED_PER_ADDRESS_MAX } from "./passwords.ts";
+
+function makeCredential(chosen?: string) {
+  const salt = randomBytes(16);
+  const password = chosen ?? `${salt.toString("hex", 0, 8)}secret`;
+  return { id: password, user: "app", salt, key: hash("sha256", password, "buffer"), password };
+}
+
+/** A checker with a fast hash. It records the passwords that it hashes. */
+function makeChecker(...credentials: ReturnType<typeof makeCredential>[]) {
+  const hashed: string[] = [];
+  let running = 0;
+  const checker = new PasswordChecker(async (password) => {
+    assert.equal(running++, 0, "two hashes at a time");
+    await Promise.resolve(hashed.push(password));
+    running -= 1;
+    return hash("sha256", password, "buffer");
+  });
+  const check = (password: string, address = "proxy") =>
+    checker.check({ name: "app", password }, credentials, address);
+  const flood = (length: number, start = "") =>
+    Promise.all(Array.from({ length }, (_, at) => check(`${start}guess ${at}`)));
+  return { hashed, check, flood };
+}
+
+test("a correct password is hashed once, for any number of logins", async () => {
+  for (const credential of [makeCredential(), makeCredential("chosen")]) {
+    const { hashed, check } = makeChecker(credential);
+    const results = await Promise.all(
+      Array.from({ length: 500 }, () => check(credential.password)),
+    );
+    assert.deepEqual(
+      new Set([...results, await check(credential.password)]),
+      new Set([credential]),
+    );
+    assert.equal(hashed.length, 1);
+    assert.equal(await check(`${credential.password}x`), "wrong");
+  }
+});
+
+test("a failure takes two hashes, whether the name has no password, one or two", async () => {
+  for (const length of [0, 1, 2]) {
+    const { hashed, check } = makeChecker(...Array.from({ length }, () => makeCredential()));
+    assert.equal(await check("guess"), "wrong");
+    assert.equal(hashed.length, 2);
+  }
+});
+
+test("guesses from the user's own address don't delay a generated password", async () => {
+  const credential = makeCredential();
+  const { hashed, check, flood } = makeChecker(credential);
+  const guesses = flood(QUEUED_PER_ADDRESS_MAX + 5);
+  assert.equal(await check(credential.password), credential);
+  assert.ok(hashed.length <= 3, `${hashed}`);
+  assert.equal((await guesses).filter((result) => result === "limited").length, 5);
+});
+
+test("a limited address has no access to the cache, and others get their turn", async () => {
+  const credential = makeCredential("chosen");
+  const { hashed, check, flood } = makeChecker(credential);
+  await check("chosen");
+  const guesses = flood(QUEUED_PER_ADDRESS_MAX);
+  assert.equal(await check("chosen"), "limited");
+  assert.equal(await check("chosen", "elsewhere"), credential);
+  assert.ok(hashed.length < 10, `${hashed}`);
+  await guesses;
+});
+
+test("neither a known tag nor many addresses lift the limits", async () => {
+  const credential = makeCredential();
+  const { check, flood } = makeChecker(credential);
+  assert.equal((await flood(QUEUED_PER_ADDRESS_MAX + 2, credential.password)).at(-1), "limited");
+  const spread = Array.from({ length: QUEUED_MAX + 1 }, (_, at) => check(`${at}`, `${at}`));
+  assert.equal((await Promise.all(spread)).at(-1), "limited");
+});

@@ -1,0 +1,146 @@
+/**
+ * Checks passwords. One scrypt runs at a time, so logins take one thread of the pool and 16 MiB.
+ * A correct password is hashed only once: etcd's Go client logs in again for every stream.
+ *
+ * Attempts wait in a queue that serves client addresses in turn, and that pauses after each
+ * failure. No failure counts against a user, so an attacker can't lock an account. But an attacker
+ * behind the same proxy can fill the queue. A generated password therefore skips it. The node
+ * recognizes one by its tag, which only a reader of the password or of its hash knows, and the rest
+ * of it is too long to guess. A chosen password waits even if it's cached, or a fast response would
+ * confirm guesses at any rate.
+ */
+import { createHmac, randomBytes, scrypt, timingSafeEqual } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type LoginRequest, passwordHashFormat, USER_PASSWORDS_MAX } from "@kvcluster/protocol";
+import { LRUCache } from "lru-cache";
+import { Semaphore } from "../../service/index.ts";
+import type { Credential } from "./credentials.ts";
+
+/** Maximum number of distinct attempts in the queue. */
+export const QUEUED_MAX = 256;
+/** The same for one client address. */
+export const QUEUED_PER_ADDRESS_MAX = 32;
+/** An attempt that has waited this long is rejected without a check. */
+const QUEUED_MS_MAX = 4000;
+/** The pause after a failure, as a multiple of its duration. Failures get a quarter of a core. */
+const PAUSE_FACTOR = 3;
+/** More than the policies file can have. */
+const CACHED_MAX = 4096;
+
+const NO_DEADLINE = Number.POSITIVE_INFINITY;
+const NO_SALT = Buffer.alloc(passwordHashFormat.saltBytes);
+
+/** The matching credential. `limited`: the password wasn't checked. */
+export type PasswordCheck = Credential | "wrong" | "limited";
+
+interface Attempt {
+  readonly password: string;
+  readonly credentials: readonly Credential[];
+  /** A keyed hash of the name and the password. */
+  readonly digest: string;
+}
+
+function deriveKey(password: string, salt: Buffer): Promise<Buffer> {
+  const { keyBytes, cost } = passwordHashFormat;
+  return new Promise((resolve, reject) => {
+    scrypt(password, salt, keyBytes, cost, (error, key) => (error ? reject(error) : resolve(key)));
+  });
+}
+
+function hasTag(password: string, { salt }: Credential): boolean {
+  const { tagBytes } = passwordHashFormat;
+  const tag = Buffer.from(password.slice(0, 2 * tagBytes), "hex");
+  return tag.length === tagBytes && timingSafeEqual(tag, salt.subarray(0, tagBytes));
+}
+
+export class PasswordChecker {
+  readonly #derive: typeof deriveKey;
+  readonly #digestKey = randomBytes(32);
+  /** The digest of the correct password, by credential ID. */
+  readonly #verified = new LRUCache<string, string>({ max: CACHED_MAX });
+  /** Checks in progress, by digest. Concurrent logins with one password share a check. */
+  readonly #pending = new Map<string, Promise<PasswordCheck>>();
+  /** IDs of the credentials for which an attempt is skipping the queue, or did so and failed. */
+  readonly #skipping = new LRUCache<string, true>({ max: CACHED_MAX, ttl: QUEUED_MS_MAX });
+  readonly #hasher = new Semaphore(1);
+  readonly #queue = new Semaphore(1);
+  /** The address of each attempt in the queue. */
+  readonly #queued: string[] = [];
+  #pause: Promise<void> = Promise.resolve();
+
+  /** @param derive scrypt by default */
+  constructor(derive: typeof deriveKey = deriveKey) {
+    this.#derive = derive;
+  }
+
+  /**
+   * @param credentials the user's; empty if there's no such user, which takes the same time
+   * @param address the client's IP address
+   */
+  async check(
+    { name, password }: LoginRequest,
+    credentials: readonly Credential[],
+    address: string,
+  ): Promise<PasswordCheck> {
+    const hmac = createHmac("sha256", this.#digestKey);
+    const digest = hmac.update(JSON.stringify([name, password])).digest("base64");
+    let pending = this.#pending.get(digest);
+    if (pending === undefined) {
+      const checking = this.#check({ password, credentials, digest }, address);
+      pending = checking.finally(() => this.#pending.delete(digest));
+      this.#pending.set(digest, pending);
+    }
+    return await pending;
+  }
+
+  async #check(attempt: Attempt, address: string): Promise<PasswordCheck> {
+    const tagged = attempt.credentials.find((one) => hasTag(attempt.password, one));
+    if (tagged === undefined) return await this.#enqueue(attempt, address);
+    if (this.#verified.get(tagged.id) === attempt.digest) return tagged;
+    if (this.#verified.has(tagged.id) || this.#skipping.has(tagged.id)) {
+      return await this.#enqueue(attempt, address);
+    }
+    this.#skipping.set(tagged.id, true);
+    return (await this.#hash(attempt, tagged)).isCorrect ? tagged : "wrong";
+  }
+
+  async #enqueue(attempt: Attempt, address: string): Promise<PasswordCheck> {
+    const own = this.#queued.filter((one) => one === address).length;
+    if (own >= QUEUED_PER_ADDRESS_MAX || this.#queued.length >= QUEUED_MAX) return "limited";
+    const endsAtMs = performance.now() + QUEUED_MS_MAX;
+    this.#queued.push(address);
+    try {
+      return await this.#queue.run({ issuer: "", subject: address }, NO_DEADLINE, async () => {
+        await this.#pause;
+        return performance.now() < endsAtMs ? await this.#tryAll(attempt) : "limited";
+      });
+    } finally {
+      this.#queued.splice(this.#queued.indexOf(address), 1);
+    }
+  }
+
+  /** A failure takes the same number of hashes, however many passwords the user has. */
+  async #tryAll(attempt: Attempt): Promise<PasswordCheck> {
+    const cached = attempt.credentials.find(({ id }) => this.#verified.get(id) === attempt.digest);
+    if (cached !== undefined) return cached;
+    let spentMs = 0;
+    for (let at = 0; at < USER_PASSWORDS_MAX; at += 1) {
+      const credential = attempt.credentials[at];
+      const { isCorrect, durationMs } = await this.#hash(attempt, credential);
+      if (credential !== undefined && isCorrect) return credential;
+      spentMs += durationMs;
+    }
+    this.#pause = sleep(Math.min(PAUSE_FACTOR * spentMs, QUEUED_MS_MAX / 2));
+    return "wrong";
+  }
+
+  #hash({ password, digest }: Attempt, credential: Credential | undefined) {
+    return this.#hasher.run(null, NO_DEADLINE, async () => {
+      const startedMs = performance.now();
+      const key = await this.#derive(password, credential?.salt ?? NO_SALT);
+      const isCorrect = credential !== undefined && timingSafeEqual(key, credential.key);
+      if (isCorrect) this.#verified.set(credential.id, digest);
+      return { isCorrect, durationMs: performance.now() - startedMs };
+    });
+  }
+}

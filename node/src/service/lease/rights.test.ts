@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Verb } from "@kvcluster/protocol";
+import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
+import { ENCODED_CHARS_MAX, PrefixSet } from "./prefix-set.ts";
+
+const FORBIDDEN = { code: "FORBIDDEN" };
+const lease = 7n;
+
+function clientOf(api: TestApi, prefixes: readonly string[], verbs: Verb[] = ["read", "write"]) {
+  const { gate, leases, keys, locks } = api.setup.service;
+  const token = api.bearer(prefixes.map((prefix) => ({ prefix, verbs })));
+  const identity = { ...gate.authenticate(token, null), subject: prefixes.join() };
+  const caller = { identity, deadlineMs: 60_000 };
+  const waiter = { caller: () => caller, signal: new AbortController().signal };
+  const put = (key: string) =>
+    ({ type: "put", key: Buffer.from(key), value: Buffer.alloc(0), lease }) as const;
+  return {
+    grant: (id = lease) => leases.grant(caller, id, 60_000),
+    attach: (...names: string[]) =>
+      keys.write(caller, { type: "batch", operations: names.map(put) }),
+    lock: (name: string) => locks.acquire(waiter, { name: Buffer.from(name), lease, value: null }),
+    renew: () => leases.renew(caller, lease),
+    revoke: () => leases.revoke(caller, lease),
+    keys: async () =>
+      (await leases.get(caller, lease, { withKeys: true })).keys.map(
+        (key) => `${Buffer.from(key)}`,
+      ),
+    list: async (max: number) => (await leases.list(caller, 1n, max)).map(({ id }) => id),
+  };
+}
+
+test("identities that may write the same keys share a lease", async () => {
+  await using api = await makeApi();
+  await clientOf(api, ["app/"]).grant();
+  const other = clientOf(api, ["app/jobs/", "other/"]);
+  await other.attach("app/jobs/1");
+  await other.lock("app/jobs/lock");
+  await other.renew();
+  assert.equal((await other.revoke()).deleted, 2);
+});
+
+test("one key outside a client's prefixes keeps it from using an imported lease", async () => {
+  for (const foreign of ["a", "b", "b0", "c/1", "d0", "z"]) {
+    await using api = await makeApi();
+    await api.node.memory.propose(
+      { type: "grantLease", lease, ttlMs: 60_000, owner: "", leasesMax: 9 },
+      1000,
+    );
+    const client = clientOf(api, ["d/", "b/", "b/1"]);
+    await client.attach("b/", "b/1", "b/2", "d/1", "d/2", "d/3");
+    await client.renew();
+    await clientOf(api, [""]).attach(foreign);
+    for (const use of [
+      client.renew,
+      client.revoke,
+      () => client.attach("b/3"),
+      () => client.lock("b/lock"),
+    ]) {
+      await assert.rejects(use, FORBIDDEN, foreign);
+    }
+  }
+});
+
+test("a client can't block the creator's renewals with a key of its own", async () => {
+  await using api = await makeApi();
+  const creator = clientOf(api, ["a/", "shared/"]);
+  await creator.grant();
+  await assert.rejects(clientOf(api, ["b/"]).revoke(), FORBIDDEN);
+  for (const other of [clientOf(api, ["b/"]), clientOf(api, ["b/", "shared/"])]) {
+    await assert.rejects(other.attach("b/1"), FORBIDDEN);
+    await assert.rejects(other.lock("b/lock"), FORBIDDEN);
+  }
+  await creator.renew();
+});
+
+test("a revocation fails if a foreign key is attached after it was authorized", async () => {
+  await using api = await makeApi();
+  const [client, admin] = [clientOf(api, ["a/"]), clientOf(api, [""])];
+  await client.grant();
+  await client.attach("a/1");
+  const { memory } = api.node;
+  const propose = memory.propose.bind(memory);
+  memory.propose = async (command, deadlineMs) => {
+    if (command.type === "revokeLease") await admin.attach("b/1");
+    return await propose(command, deadlineMs);
+  };
+  await assert.rejects(client.revoke(), FORBIDDEN);
+  assert.deepEqual(await admin.keys(), ["a/1", "b/1"]);
+});
+
+test("a renewal reads two keys of a lease that has a thousand", async (t) => {
+  await using api = await makeApi("--limits.batchOperationsMax=1000");
+  const client = clientOf(api, ["a/"]);
+  await client.grant();
+  const names = Array.from({ length: 1000 }, (_, at) => `a/${1000 + at}`);
+  await client.attach(...names);
+  assert.deepEqual(await client.keys(), names);
+  const { mock } = t.mock.method(api.node.memory.reader, "leasedKeys");
+  await client.renew();
+  assert.deepEqual(
+    mock.calls.map(({ result }) => result?.length),
+    [2, 0],
+  );
+});
+
+test("any identity reads a lease, and sees only the keys and leases that it may read", async () => {
+  await using api = await makeApi();
+  const admin = clientOf(api, [""]);
+  for (const id of [6n, lease, 8n, 9n]) await admin.grant(id);
+  await admin.attach("a/1", "b/1", "c/1");
+  const reader = clientOf(api, ["c/", "a/", "a/1"], ["read"]);
+  assert.deepEqual(await reader.keys(), ["a/1", "c/1"]);
+  assert.deepEqual(await clientOf(api, []).keys(), []);
+  assert.deepEqual(await clientOf(api, [""], ["write"]).keys(), []);
+  assert.deepEqual(await reader.list(2), [6n, 8n]);
+  assert.deepEqual(await clientOf(api, ["a", "b", "c"], ["read"]).list(2), [6n, lease]);
+  assert.deepEqual(await clientOf(api, [""], ["admin"]).list(2), [6n, lease]);
+});
+
+test("the stored prefixes of a creator are bounded, and never fewer keys than it had", () => {
+  const long = Array.from({ length: 256 }, (_, at) => `é/${at}/${"x".repeat(2000)}`);
+  const set = PrefixSet.of([...long, "a\0"].map((prefix) => Buffer.from(prefix)));
+  assert.ok(set.encode().length <= ENCODED_CHARS_MAX);
+  assert.ok(PrefixSet.decode(set.encode()).covers(set));
+  assert.ok(!PrefixSet.decode(set.encode()).hasAllKeys);
+});

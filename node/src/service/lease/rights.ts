@@ -1,0 +1,68 @@
+/**
+ * Who may use a lease. As in etcd (`checkLeasePuts`), renewing it, revoking it and attaching a key
+ * need `write` on all of its keys.
+ *
+ * That rule alone leaves a lease without keys open to every client, which could revoke it, or
+ * attach a key that keeps its creator from renewing it. So a lease also stores the prefixes that
+ * its creator could write. They only ever restrict. An imported lease has the empty prefix.
+ */
+import type { LeaseRow } from "../../replica/index.ts";
+import type { ReplicaPort } from "../replica/port.ts";
+import { PrefixSet } from "./prefix-set.ts";
+
+/** A lease that a request uses, and the key that it attaches, if any. */
+export interface LeaseUse {
+  readonly lease: bigint;
+  readonly key?: Uint8Array;
+}
+
+/** With two, a lease that has one key takes one read. */
+const KEYS_PER_SEEK = 2;
+
+/**
+ * Reports whether all keys of a lease are in `prefixes`. It skips from prefix to prefix, so its
+ * cost doesn't depend on the number of keys.
+ */
+export async function locateKeys(
+  replica: ReplicaPort,
+  id: bigint,
+  prefixes: PrefixSet,
+): Promise<"none" | "inside" | "outside"> {
+  let from: Uint8Array = new Uint8Array(0);
+  for (;;) {
+    const keys = await replica.leasedKeys(id, from, KEYS_PER_SEEK);
+    if (keys.length === 0 && from.length === 0) return "none";
+    for (const key of keys) {
+      const end = prefixes.endOf(key);
+      if (end === null) return "outside";
+      from = end;
+    }
+    if (keys.length < KEYS_PER_SEEK || from.length === 0) return "inside";
+  }
+}
+
+/**
+ * Returns why a client can't use a lease, or null if it can.
+ * @param use the prefixes that the client may write, and the keys that it wants to attach
+ */
+export async function findDenial(
+  replica: ReplicaPort,
+  lease: LeaseRow,
+  use: { readonly writable: PrefixSet; readonly attached: readonly Uint8Array[] },
+): Promise<string | null> {
+  const { writable, attached } = use;
+  if (writable.hasAllKeys) return null;
+  const keys = await locateKeys(replica, lease.id, writable);
+  if (keys === "outside") return NEEDS_ALL_KEYS;
+  const creator = PrefixSet.decode(lease.owner);
+  // This client could delete every key of the creator anyway.
+  if (writable.covers(creator)) return null;
+  if (keys === "none" && !writable.overlaps(creator)) {
+    return "the lease has no keys, and its creator writes other prefixes";
+  }
+  return attached.every((key) => creator.has(key))
+    ? null
+    : "the lease's creator may not write this key, and could no longer renew the lease";
+}
+
+export const NEEDS_ALL_KEYS = 'it needs "write" on all keys of the lease';

@@ -1,0 +1,84 @@
+/** Users: the format of their password hashes, and the login that returns a token. */
+import Type from "typebox";
+import { type JsonSchema, schemaOf } from "./schema.ts";
+
+/** The `iss` that policies see for a user. `sub` is the user's name. */
+export const USER_ISSUER = "kvcluster-users";
+
+/** A name has no colon, because etcdctl splits `NAME:PASSWORD` there, and no `*`. */
+export const USER_NAME_PATTERN: RegExp = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
+
+/** A user has a second password during a rotation. */
+export const USER_PASSWORDS_MAX = 2;
+
+/**
+ * How passwords are hashed: scrypt (RFC 7914) with 16 MiB, written as a PHC string. The cost is
+ * fixed, so the duration of a failed login is the same for every name.
+ */
+export const passwordHashFormat = {
+  /** `SALT$KEY` follows, both in base64 without padding. */
+  prefix: "$scrypt$ln=14,r=8,p=1$",
+  cost: { N: 2 ** 14, r: 8, p: 1 },
+  saltBytes: 16,
+  keyBytes: 32,
+  /** A generated password starts with its tag: this many bytes of its salt, in hexadecimal. */
+  tagBytes: 8,
+} as const;
+
+/** Matches a hash in {@link passwordHashFormat}. */
+export const PASSWORD_HASH_PATTERN: RegExp =
+  /^\$scrypt\$ln=14,r=8,p=1\$[A-Za-z0-9+/]{22}\$[A-Za-z0-9+/]{43}$/;
+
+/** A user in the policies file. Policies grant its permissions. */
+export interface User {
+  readonly name: string;
+  /** One hash, or two during a rotation, the newer one first. */
+  readonly passwordHashes: readonly string[];
+}
+
+/** JSON schema of {@link User}. */
+export const userSchema: JsonSchema<User> = schemaOf<User>()(
+  Type.Object(
+    {
+      name: Type.String({ pattern: USER_NAME_PATTERN.source }),
+      passwordHashes: Type.Array(Type.String({ pattern: PASSWORD_HASH_PATTERN.source }), {
+        minItems: 1,
+        maxItems: USER_PASSWORDS_MAX,
+      }),
+    },
+    { additionalProperties: false },
+  ),
+);
+
+/** Body of `POST /v1/login`. */
+export interface LoginRequest {
+  readonly name: string;
+  readonly password: string;
+}
+
+/** JSON schema of {@link LoginRequest}. */
+export const loginRequestSchema: JsonSchema<LoginRequest> = schemaOf<LoginRequest>()(
+  Type.Object(
+    { name: Type.String(), password: Type.String() },
+    { title: "LoginRequest", additionalProperties: false },
+  ),
+);
+
+/** Response to `POST /v1/login`. */
+export interface LoginResponse {
+  /** A JWT that every node accepts. */
+  readonly token: string;
+  /** Time until the token expires. */
+  readonly ttlMs: number;
+}
+
+/** JSON schema of {@link LoginResponse}. */
+export const loginResponseSchema: JsonSchema<LoginResponse> = schemaOf<LoginResponse>()(
+  Type.Object(
+    {
+      token: Type.String({ description: "A JWT that every node accepts" }),
+      ttlMs: Type.Integer({ description: "Time until the token expires" }),
+    },
+    { title: "LoginResponse" },
+  ),
+);
