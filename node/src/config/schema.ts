@@ -158,12 +158,16 @@ const limitsSchema = section({
       "Requests that don't fit get OVERLOADED.",
     { min: 4 * mebibyte, max: 256 * gibibyte, default: gibibyte },
   ),
-  watchesMax: number("Maximum number of open watches.", {
-    min: 1,
-    max: 100_000,
-    default: 4096,
-    unit: "count",
-  }),
+  watchesMax: number(
+    "Maximum number of open watches. One client can have four fifths of them. " +
+      "They also count against `memoryBudgetBytes`.",
+    {
+      min: 1,
+      max: 1_000_000,
+      default: 250_000,
+      unit: "count",
+    },
+  ),
   leasesMax: number(
     "Maximum number of leases in the cluster. Each write with `ttl` has one. The leader " +
       "needs about 200 bytes of memory for each.",

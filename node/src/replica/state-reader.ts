@@ -87,10 +87,10 @@ export interface StateReader {
   getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult;
   scan(request: ScanRequest): Promise<ScanResult>;
   /**
-   * Changes from a revision on, in order: whole revisions, until they take `bytesMax` or more.
-   * Synchronous.
+   * Events from a position on, in order, until they take about `bytesMax`. The result has either
+   * whole revisions or a part of a single one. Synchronous.
    */
-  events(from: Revision, bytesMax: number, window?: HistoryWindow): EventsResult;
+  events(from: EventPosition, bytesMax: number, window?: HistoryWindow): EventsResult;
   /** The lease with this ID. Synchronous. */
   lease(id: bigint): LeaseRow | undefined;
   /** The first `max` leases from an ID on, by ID; none beyond the highest ID. Synchronous. */
@@ -105,8 +105,8 @@ export type EventsResult =
   | {
       readonly type: "events";
       readonly events: readonly (EventPosition & StoredEvent)[];
-      /** Everything up to this revision is in `events`. */
-      readonly upTo: Revision;
+      /** Where the next read begins. Its `sub` is 0 if the last revision is complete. */
+      readonly next: EventPosition;
     }
   /** @param revision the oldest one that can be read */
   | { readonly type: "compacted"; readonly revision: Revision };

@@ -48,6 +48,7 @@ export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
 export {
   type EventBatch,
+  type EventSource,
   PROGRESS_INTERVAL_MS,
   type WatchEncoder,
   type WatchStream,

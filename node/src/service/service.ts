@@ -133,6 +133,7 @@ export class Service {
       gate,
       scheduler: this.scheduler,
       buffers: this.watchBuffers,
+      memory,
       sealer,
       limits,
       clients,

@@ -39,9 +39,11 @@ test("a client that has closed its side of the stream still gets its events", as
 test("a watch that can't be is rejected, and the others go on", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
+  const { header } = await put(etcd, "a", "");
   const rejected = async (request: WatchRequest) => {
     const response = await call.send(request).next();
     assert.deepEqual([response?.watchId, response?.created, response?.canceled], [-1n, true, true]);
+    assert.equal(response?.header?.revision, header?.revision);
     return response?.cancelReason;
   };
   assert.equal(await rejected(watchOf("b", "a")), "mvcc: watcher range is empty");
@@ -99,7 +101,8 @@ test("a watch that is canceled between the parts of a revision gets the rest", a
   while (etcd.service.watches.count > 1) await turn();
   const responses = [await call.next(), await call.next(), await call.next()];
   const seen = responses.map((one) => `${one?.watchId} ${one?.events.length} ${one?.fragment}`);
-  assert.deepEqual(seen, ["1 2 true", "1 1 false", "0 1 false"]);
+  assert.deepEqual(seen, ["1 2 true", "1 1 false", "1 0 false"]);
+  assert.equal((await call.next())?.events.length, 1);
 });
 
 test("a watch that begins later gets no earlier progress notification", async () => {

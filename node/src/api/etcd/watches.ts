@@ -15,6 +15,8 @@ import { LRUCache } from "lru-cache";
 import {
   ApiError,
   type Change,
+  type EventBatch,
+  type EventSource,
   type Position,
   type Watch,
   type WatchEncoder,
@@ -33,8 +35,13 @@ import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts"
 
 /** Events share a response up to this size. A single revision may be longer. */
 const RESPONSE_BYTES_MAX = 1024 * 1024;
-/** A longer revision isn't kept in memory as a whole. */
-const REVISION_BYTES_MAX = 4 * 1024 * 1024;
+/** What an event takes beside its keys and values. */
+const EVENT_BYTES = 64;
+/**
+ * Create requests that are read before the earlier ones have their responses, on one stream and on
+ * all. They share read barriers, which each take a round trip to the leader.
+ */
+const READ_AHEAD_MAX = { stream: 256, node: 1024 } as const;
 /** A longer response counts against the memory budget until its client has read it. */
 const UNRESERVED_BYTES_MAX = 8_192;
 /** No gRPC client reads longer messages. */
@@ -59,14 +66,6 @@ const endsWatch: ReadonlySet<string> = new Set([
   "RANGE_TOO_LARGE",
 ]);
 
-const blank = {
-  created: false,
-  canceled: false,
-  compactRevision: 0n,
-  cancelReason: "",
-  fragment: false,
-  events: [],
-} as const;
 const emptyResponse = WatchResponse.decode(new Uint8Array(0));
 
 /** A small event is read and decrypted once for all of its watches. */
@@ -87,7 +86,9 @@ async function toEvent(change: Change, withPrevious: boolean): Promise<Event> {
 }
 
 function bytesOf({ kv, prevKv }: Event): number {
-  return (kv?.key.length ?? 0) * 2 + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0);
+  return (
+    EVENT_BYTES + (kv?.key.length ?? 0) * 2 + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0)
+  );
 }
 
 /** See `WatchEncoder.addEvent`. */
@@ -116,15 +117,73 @@ function onlyOf(filters: readonly Filter[]): Change["type"] | "none" | null {
 
 type Send = (response: WatchResponse) => Promise<void>;
 
+/** Encodes the responses of a watch with `fragment`. There's one for each watch, so it's small. */
+class Encoder implements WatchEncoder<Event> {
+  protected readonly owner: WatchCall;
+  protected readonly id: bigint;
+  readonly #watch: Watch;
+  readonly #prevKv: boolean;
+  readonly #progressNotify: boolean;
+
+  constructor(owner: WatchCall, watch: Watch, request: WatchCreateRequest) {
+    this.owner = owner;
+    this.id = request.watchId;
+    this.#watch = watch;
+    this.#prevKv = request.prevKv;
+    this.#progressNotify = request.progressNotify;
+  }
+
+  get batchBytes(): number {
+    return RESPONSE_BYTES_MAX;
+  }
+
+  get unreservedBytesMax(): number {
+    return UNRESERVED_BYTES_MAX;
+  }
+
+  addEvent(events: Event[], change: Change): Promise<number> {
+    return addEvent(events, change, this.#prevKv);
+  }
+
+  sendCreated(): Promise<void> {
+    const { start, from } = this.#watch;
+    return this.owner.respond(this.id, start === null ? from - 1 : null, { created: true });
+  }
+
+  sendEvents({ events, revision, isPartial }: EventBatch<Event>): Promise<void> {
+    return this.owner.respond(this.id, revision, { events, fragment: isPartial });
+  }
+
+  sendProgress(revision: number): Promise<void> | undefined {
+    // A watch may start at a future revision, which the others' headers would then report.
+    if (!this.#progressNotify || revision > this.owner.position().revision) return undefined;
+    return this.owner.respond(this.id, revision, {});
+  }
+
+  sendFailure(error: unknown): Promise<void> {
+    return this.owner.sendFailure(this.id, error);
+  }
+}
+
+/** Encodes the responses of a watch without `fragment`. */
+class WholeRevisionEncoder extends Encoder {
+  sendLong(source: EventSource<Event>, revision: number): Promise<void> {
+    return this.owner.sendLong(this.id, revision, source);
+  }
+}
+
 /** One call of Watch. */
 class WatchCall {
+  static #readAheadOfNode = 0;
   readonly #send: Send;
   readonly #call: Call;
   readonly #stream: WatchStream;
   readonly #watches = new Map<bigint, Watch>();
-  /** One for each watch, until it has ended. */
-  readonly #deliveries = new Set<Promise<void>>();
-  readonly #failure = Promise.withResolvers<never>();
+  readonly #outcome = Promise.withResolvers<void>();
+  /** Resolves when all create requests so far have their responses. It never rejects. */
+  #created: Promise<void> = Promise.resolve();
+  #readAhead = 0;
+  #hasAllRequests = false;
   #nextId = 0n;
 
   constructor(send: Send, call: Call) {
@@ -140,7 +199,7 @@ class WatchCall {
 
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     try {
-      await Promise.race([this.#handleAll(requests), this.#failure.promise]);
+      await Promise.race([this.#handleAll(requests), this.#stream.ended, this.#outcome.promise]);
     } finally {
       this.#stream.close();
     }
@@ -148,57 +207,87 @@ class WatchCall {
 
   async #handleAll(requests: AsyncIterable<WatchRequest>): Promise<void> {
     for await (const request of requests) await this.#handle(request);
+    await this.#created;
+    this.#hasAllRequests = true;
     // As with etcd, a client that has closed its side of the stream still gets its events.
-    await Promise.race([Promise.all(this.#deliveries), this.#call.client.whenClosed()]);
+    if (this.#watches.size > 0) await this.#call.client.whenClosed();
   }
 
   async #handle({ requestUnion }: WatchRequest): Promise<void> {
+    if (requestUnion?.$case !== "createRequest") await this.#created;
     switch (requestUnion?.$case) {
       case "createRequest":
         return await this.#create(requestUnion.value);
       case "cancelRequest":
-        return await this.#cancel(requestUnion.value.watchId, {});
+        return await this.#cancel(requestUnion.value.watchId);
       case "progressRequest":
         // The next request doesn't wait for the response.
         this.#stream
-          .requestProgress((revision) => this.#send(this.#responseOf(ALL_WATCHES, revision)))
-          .catch(this.#failure.reject);
+          .requestProgress((revision) => this.respond(ALL_WATCHES, revision, {}))
+          .catch(this.#outcome.reject);
         return;
       case undefined:
         return;
     }
   }
 
+  /** Opens watches concurrently, but responds in the order of the requests, as clients expect. */
   async #create(request: WatchCreateRequest): Promise<void> {
-    const { key, rangeEnd, startRevision, watchId } = request;
+    const tasks = this.#call.service.scheduler.streamRequests;
+    const opening = tasks.run(() => this.#open(request));
+    this.#countReadAhead(1);
+    this.#created = Promise.allSettled([opening, this.#created])
+      .then(async () => {
+        const opened = await opening;
+        await tasks.run(() => this.#confirm(opened, request));
+      })
+      .catch((error: unknown) => {
+        // A later response would be taken for that of this request.
+        this.#outcome.reject(error);
+        this.#stream.close();
+      })
+      .finally(() => this.#countReadAhead(-1));
+    const { stream, node } = READ_AHEAD_MAX;
+    if (this.#readAhead >= stream || WatchCall.#readAheadOfNode >= node) await this.#created;
+  }
+
+  #countReadAhead(change: 1 | -1): void {
+    this.#readAhead += change;
+    WatchCall.#readAheadOfNode += change;
+  }
+
+  /** Resolves with the watch, or with the reason for its rejection. */
+  async #open(request: WatchCreateRequest): Promise<Watch | string> {
+    const { key, rangeEnd, startRevision } = request;
     const start = key.length === 0 ? new Uint8Array(1) : key;
     const range = toRange(start, rangeEnd);
-    if (isEmpty(range)) return await this.#reject("mvcc: watcher range is empty");
-    if (this.#watches.has(watchId) && watchId !== 0n) {
-      return await this.#reject("mvcc: duplicate watch ID provided on the WatchStream");
-    }
+    if (isEmpty(range)) return "mvcc: watcher range is empty";
     try {
       if (startRevision < 0n) {
         throw new ApiError("REVISION_COMPACTED", `there's no revision ${startRevision}`);
       }
       const only = onlyOf(request.filters);
-      const watch = await this.#call.service.watches.open(callerOf(this.#call), {
+      return await this.#call.service.watches.open(callerOf(this.#call), {
         // Nothing matches an empty range.
         range: only === "none" ? { start, end: start } : range,
         from: startRevision > 0n ? fromRevision(startRevision) : null,
         only: only === "none" ? null : only,
       });
-      const id = watchId === 0n ? this.#newId() : watchId;
-      const encoder = this.#encoderOf(id, watch, request);
-      this.#watches.set(id, watch);
-      await this.#stream.add(watch, encoder);
-      const delivery: Promise<void> = this.#deliver(id, watch, encoder)
-        .catch(this.#failure.reject)
-        .finally(() => this.#deliveries.delete(delivery));
-      this.#deliveries.add(delivery);
     } catch (error) {
-      await this.#reject(toCancelReason(error));
+      return toCancelReason(error);
     }
+  }
+
+  #confirm(watch: Watch | string, request: WatchCreateRequest): Promise<void> {
+    if (typeof watch === "string") return this.#reject(watch);
+    const watchId = request.watchId === 0n ? this.#newId() : request.watchId;
+    if (this.#watches.has(watchId)) {
+      watch.close();
+      return this.#reject("mvcc: duplicate watch ID provided on the WatchStream");
+    }
+    this.#watches.set(watchId, watch);
+    const Format = request.fragment ? Encoder : WholeRevisionEncoder;
+    return this.#stream.add(watch, new Format(this, watch, { ...request, watchId }));
   }
 
   #newId(): bigint {
@@ -208,29 +297,13 @@ class WatchCall {
     return id;
   }
 
-  async #deliver(id: bigint, watch: Watch, encoder: WatchEncoder<Event>): Promise<void> {
-    try {
-      await this.#stream.deliver(watch, encoder);
-    } catch (error) {
-      if (this.#call.client.destroyed) return;
-      if (!(error instanceof ApiError && endsWatch.has(error.code))) throw error;
-      // The client has canceled it, and another watch may have its ID.
-      if (watch.isClosed) return;
-      const isCompacted = error.code === "REVISION_COMPACTED";
-      await this.#cancel(id, {
-        compactRevision: isCompacted ? BigInt(error.extras.revision ?? 0) : 0n,
-        cancelReason: isCompacted ? "" : toGrpcError(error, false).message,
-      });
-    }
-  }
-
   /** Like etcd, it ignores an unknown ID. */
-  async #cancel(id: bigint, fields: Partial<WatchResponse>): Promise<void> {
+  async #cancel(id: bigint): Promise<void> {
     const watch = this.#watches.get(id);
     if (watch === undefined) return;
     this.#watches.delete(id);
-    this.#stream.remove(watch);
-    await this.#sendCanceled(id, fields);
+    watch.close();
+    await this.#sendCanceled(id, {});
   }
 
   #reject(cancelReason: string): Promise<void> {
@@ -238,35 +311,21 @@ class WatchCall {
   }
 
   #sendCanceled(id: bigint, fields: Partial<WatchResponse>): Promise<void> {
-    return this.#stream.inOrder(() =>
-      this.#send({ ...this.#responseOf(id, 0), canceled: true, ...fields }),
-    );
+    const send = (): Promise<void> => this.respond(id, null, { canceled: true, ...fields });
+    return this.#stream.inOrder(async () => await this.#call.service.scheduler.sends.run(send));
   }
 
-  #encoderOf(
-    id: bigint,
-    watch: Watch,
-    { prevKv, fragment, progressNotify }: WatchCreateRequest,
-  ): WatchEncoder<Event> {
-    const sendLong = (changes: readonly Change[], revision: number): Promise<void> =>
-      this.#sendLong(this.#responseOf(id, revision), changes, prevKv);
-    return {
-      batchBytes: RESPONSE_BYTES_MAX,
-      unreservedBytesMax: UNRESERVED_BYTES_MAX,
-      wholeRevisions: fragment ? null : { bytesMax: REVISION_BYTES_MAX, sendLong },
-      addEvent: (events, change) => addEvent(events, change, prevKv),
-      sendCreated: () => {
-        const revision = watch.request.from === null ? watch.from - 1 : this.#position().revision;
-        return this.#send({ ...this.#responseOf(id, revision), created: true });
-      },
-      sendEvents: ({ events, revision, isPartial }) =>
-        this.#send({ ...this.#responseOf(id, revision), events, fragment: isPartial }),
-      sendProgress: (revision) => {
-        // A watch may start at a future revision, which the others' headers would then report.
-        if (revision > this.#position().revision || !progressNotify) return undefined;
-        return this.#send(this.#responseOf(id, revision));
-      },
-    };
+  /** See `WatchEncoder.sendFailure`. */
+  async sendFailure(id: bigint, error: unknown): Promise<void> {
+    if (!(error instanceof ApiError && endsWatch.has(error.code))) throw error;
+    this.#watches.delete(id);
+    const isCompacted = error.code === "REVISION_COMPACTED";
+    await this.respond(id, 0, {
+      canceled: true,
+      compactRevision: isCompacted ? BigInt(error.extras.revision ?? 0) : 0n,
+      cancelReason: isCompacted ? "" : toGrpcError(error, false).message,
+    });
+    if (this.#hasAllRequests && this.#watches.size === 0) this.#outcome.resolve();
   }
 
   /**
@@ -275,43 +334,33 @@ class WatchCall {
    *
    * A message begins with its length, so every event is read twice: to measure it and to send it.
    * Protobuf merges concatenated messages into one that has the events of all.
-   * @param head the response without its events
    */
-  async #sendLong(head: WatchResponse, changes: readonly Change[], prevKv: boolean): Promise<void> {
-    const { client, service } = this.#call;
-    const encode = async (change: Change): Promise<Uint8Array> => {
+  async sendLong(id: bigint, revision: number, source: EventSource<Event>): Promise<void> {
+    const { client } = this.#call;
+    const encode = (events: Event[]): Uint8Array => {
       if (client.destroyed) throw hasLeft();
-      const events: Event[] = [];
-      await addEvent(events, change, prevKv);
-      return await service.scheduler.sends.run(() =>
-        WatchResponse.encode({ ...emptyResponse, events }),
-      );
+      return WatchResponse.encode({ ...emptyResponse, events });
     };
-    const first = WatchResponse.encode(head);
-    const measured: { readonly change: Change; readonly bytes: number }[] = [];
-    let total = first.length;
+    const head = WatchResponse.encode(this.#responseOf(id, revision, {}));
     const meter = client.createMeter();
-    await meter.add(first);
-    for (const change of changes) {
-      const part = await encode(change);
-      const bytes = part.length;
-      await meter.add(part);
-      measured.push({ change, bytes });
-      total += bytes;
-      if (total <= MESSAGE_BYTES_MAX) continue;
-      const why = `revision ${change.revision} has over 2 GiB of events: watch it with fragments`;
+    await meter.add(head);
+    let bytesLeft = 0;
+    await source.read((events) => {
+      const part = encode(events);
+      bytesLeft += part.length;
+      if (head.length + bytesLeft <= MESSAGE_BYTES_MAX) return meter.add(part);
+      const why = `revision ${revision} has over 2 GiB of events: watch it with fragments`;
       throw new ApiError("RANGE_TOO_LARGE", why);
-    }
-    client.beginMessage(total, meter.total());
+    });
+    client.beginMessage(head.length + bytesLeft, meter.total());
     try {
-      await client.write(first);
-      for (const { change, bytes } of measured) {
-        await this.#stream.sendPart(bytes, async () => {
-          const part = await encode(change);
-          if (part.length !== bytes) throw new Error("a compaction has removed a previous value");
-          await client.write(part);
-        });
-      }
+      await client.write(head);
+      await source.read((events) => {
+        const part = encode(events);
+        bytesLeft -= part.length;
+        return client.write(part);
+      });
+      if (bytesLeft !== 0) throw new Error("a compaction has removed a previous value");
     } catch (error) {
       // The client discards half a message, and resumes at the same revision.
       client.destroy();
@@ -319,14 +368,21 @@ class WatchCall {
     }
   }
 
-  #position(): Position {
+  position(): Position {
     return this.#call.service.gate.positionFor(callerOf(this.#call));
   }
 
+  /** @param revision for the header. null: this node's revision */
+  respond(id: bigint, revision: number | null, fields: Partial<WatchResponse>): Promise<void> {
+    return this.#send(this.#responseOf(id, revision, fields));
+  }
+
   /** The header's revision never decreases within a stream. */
-  #responseOf(watchId: bigint, revision: number): WatchResponse {
-    const reported = this.#stream.report(revision);
-    return { ...blank, header: toHeader({ ...this.#position(), revision: reported }), watchId };
+  #responseOf(watchId: bigint, revision: number | null, fields: Partial<WatchResponse>) {
+    const position = this.position();
+    const reported = this.#stream.report(revision ?? position.revision);
+    const header = toHeader({ ...position, revision: reported });
+    return { ...emptyResponse, header, watchId, ...fields };
   }
 }
 

@@ -66,8 +66,9 @@ export function decodeEventBlock(bytes: Uint8Array): readonly (EventPosition & S
   const events = [];
   while (reader.remaining > 0) {
     const event = reader.bytes();
-    const position = decodeEventKey(event.subarray(0, EVENT_KEY_BYTES));
-    events.push({ ...position, ...decodeEvent(event.subarray(EVENT_KEY_BYTES)) });
+    const { revision, sub } = decodeEventKey(event.subarray(0, EVENT_KEY_BYTES));
+    const { type, key, previousRevision } = decodeEvent(event.subarray(EVENT_KEY_BYTES));
+    events.push({ revision, sub, type, key, previousRevision });
   }
   return events;
 }

@@ -11,7 +11,9 @@ import {
   decodeLease,
   decodeRecord,
   decodeRecordInBlock,
+  EVENT_KEY_BYTES,
   type EventPosition,
+  eventBytes,
   eventKey,
   type IdempotencyRecord,
   type KeyRange,
@@ -30,6 +32,7 @@ import {
   TAG_EVENT,
   TAG_LEASE,
   tagRange,
+  toRevision,
 } from "../../kv/index.ts";
 import type {
   EventsResult,
@@ -104,18 +107,15 @@ export class EngineReader implements StateReader {
     return { type: "found", record, revision: stats.revision };
   }
 
-  events(from: Revision, bytesMax: number, window: HistoryWindow = "visible"): EventsResult {
+  events(from: EventPosition, bytesMax: number, window: HistoryWindow = "visible"): EventsResult {
     this.#assertOpen();
     const views = this.#views[window];
     const opened: Opened = [];
     try {
       const { end } = tagRange(TAG_EVENT);
-      const { rows, stats } = views.open(
-        { start: eventKey({ revision: from, sub: 0 }), end },
-        opened,
-      );
+      const { rows, stats } = views.open({ start: eventKey(from), end }, opened);
       const { revision, compactRevision } = stats;
-      if (from < compactRevision) return { type: "compacted", revision: compactRevision };
+      if (from.revision < compactRevision) return { type: "compacted", revision: compactRevision };
       return readEvents({ path: this.#engine.path, rows, latest: revision }, from, bytesMax);
     } finally {
       for (const rows of opened) rows.close();
@@ -268,28 +268,33 @@ interface EventRows {
   readonly latest: Revision;
 }
 
-/**
- * Reads events from revision `from` until their blocks reach `bytesMax`. It never stops within a
- * revision, because a watch must not split one.
- */
-export function readEvents(
-  { path, rows, latest }: EventRows,
-  from: Revision,
-  bytesMax: number,
-): EventsResult {
+/** Reads whole revisions up to about `bytesMax`, or that much of a longer revision. */
+function readEvents(source: EventRows, from: EventPosition, bytesMax: number): EventsResult {
   const events: (EventPosition & StoredEvent)[] = [];
+  const endBefore = (revision: number): EventsResult => ({
+    type: "events",
+    events: events.filter((event) => event.revision < revision),
+    next: { revision: toRevision(revision), sub: 0 },
+  });
+  const last = from.sub > 0 ? from.revision : source.latest;
   let bytes = 0;
-  /** The revision to end with, once there are enough bytes. */
-  let last: Revision | null = null;
-  for (;;) {
-    const [row] = rows.next(1);
-    if (row === undefined) return { type: "events", events, upTo: latest };
-    for (const event of decodeRow({ path, key: row.key }, row.value, decodeEventBlock)) {
-      if (event.revision < from) continue;
-      if (last !== null && event.revision > last) return { type: "events", events, upTo: last };
-      events.push(event);
+  for (const event of eventsFrom(source, from)) {
+    const { revision, sub } = event;
+    if (revision > last) break;
+    if (bytes > bytesMax) {
+      if (revision !== events[0]?.revision) return endBefore(revision);
+      return { type: "events", events, next: { revision, sub } };
     }
-    bytes += row.value.length;
-    if (bytes >= bytesMax) last ??= events.at(-1)?.revision ?? null;
+    events.push(event);
+    bytes += EVENT_KEY_BYTES + eventBytes(event.key);
+  }
+  return endBefore(last + 1);
+}
+
+function* eventsFrom({ path, rows }: EventRows, { revision, sub }: EventPosition) {
+  for (let [row] = rows.next(1); row !== undefined; [row] = rows.next(1)) {
+    yield* decodeRow({ path, key: row.key }, row.value, decodeEventBlock).filter(
+      (event) => event.revision > revision || (event.revision === revision && event.sub >= sub),
+    );
   }
 }

@@ -22,7 +22,7 @@ import type { ClientTransaction } from "../kv/transaction-request.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Change } from "../watch/changes.ts";
-import type { WatchRequest } from "../watch/cursor.ts";
+import { pagesFrom, type WatchRequest } from "../watch/cursor.ts";
 import type { Watches } from "../watch/hub.ts";
 
 export interface LocksPorts {
@@ -325,7 +325,8 @@ export class Locks {
     try {
       for (;;) {
         signal.throwIfAborted();
-        yield* (await watch.next({ ...caller(), deadlineMs: RECHECK_MS })).changes;
+        const page = await watch.next({ ...caller(), deadlineMs: RECHECK_MS });
+        for await (const { changes } of pagesFrom(page)) yield* changes;
       }
     } finally {
       signal.removeEventListener("abort", close);

@@ -97,9 +97,9 @@ test("requests in flight and watches are limited until they end", () => {
   waitOf(() => clients.enter(busy));
   clients.leave(first, 0);
   clients.enter(busy);
-  const close = clients.openWatch(busy);
+  clients.openWatch(busy);
   waitOf(() => clients.openWatch(busy));
-  close();
+  clients.closeWatch(busy);
   clients.openWatch(busy);
 });
 

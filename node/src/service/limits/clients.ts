@@ -168,16 +168,23 @@ export class Clients {
     if (waitMs >= WAIT_MS_MIN) await wait(waitMs);
   }
 
-  /** Admits a watch. @returns a function to call when it closes @throws ApiError LIMIT_REACHED */
-  openWatch(identity: Identity): () => void {
+  /**
+   * Admits a watch until `closeWatch`, and returns the client's number of watches.
+   * @throws ApiError LIMIT_REACHED
+   */
+  openWatch(identity: Identity): number {
     const client = this.#find(identity);
     const { watches } = client.limits;
     if (watches !== undefined && client.watches >= watches)
       throw this.#rejection(client, "watches");
     client.watches += 1;
-    return () => {
-      client.watches -= 1;
-    };
+    return client.watches;
+  }
+
+  closeWatch(identity: Identity): void {
+    const client = this.#known.get(clientKey(identity));
+    if (client === undefined) throw new Error("a client with a watch was evicted");
+    client.watches -= 1;
   }
 
   /**

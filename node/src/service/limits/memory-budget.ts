@@ -229,7 +229,7 @@ export class MemoryBudget {
   readonly uploads: MemoryKind;
   /** Large responses, until their clients have read them. */
   readonly responses: MemoryKind;
-  /** Open gRPC streams with their headers. */
+  /** Open gRPC streams with their headers, and open watches. */
   readonly streams: MemoryKind;
   /** Large watch events, until their clients have read them. Use them through `WatchBuffers`. */
   readonly watches: MemoryKind;

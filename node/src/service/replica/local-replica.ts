@@ -3,7 +3,13 @@
  * the state reader. Reads of keys and events are synchronous and may wait for the disk, so they run
  * in the scheduler's time slices.
  */
-import type { Command, CommandResult, IdempotencyRecord, Revision } from "../../kv/index.ts";
+import type {
+  Command,
+  CommandResult,
+  EventPosition,
+  IdempotencyRecord,
+  Revision,
+} from "../../kv/index.ts";
 import type { LogIndex } from "../../raft/index.ts";
 import type {
   EventsResult,
@@ -74,7 +80,7 @@ export class LocalReplica implements ReplicaPort {
     return this.driver.reader.scan(request);
   }
 
-  events(from: Revision, bytesMax: number): Promise<EventsResult> {
+  events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
     return this.#tasks.run(() => this.driver.reader.events(from, bytesMax, "retained"));
   }
 

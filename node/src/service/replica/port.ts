@@ -13,6 +13,7 @@
 import type {
   Command,
   CommandResult,
+  EventPosition,
   IdempotencyRecord,
   KvRecord,
   Revision,
@@ -132,10 +133,10 @@ export interface ReplicaPort {
   scan(request: ScanRequest): Promise<ScanResult>;
 
   /**
-   * Reads the events from a revision on, in order. It returns whole revisions, and stops when they
-   * take `bytesMax` or more. History that is compacted but still retained is included.
+   * Reads about `bytesMax` of the events from a position on, in order: either whole revisions or a
+   * part of a single one. History that is compacted but still retained is included.
    */
-  events(from: Revision, bytesMax: number): Promise<EventsResult>;
+  events(from: EventPosition, bytesMax: number): Promise<EventsResult>;
 
   /** Reports how far the state has advanced. */
   summary(): Promise<ReplicaSummary>;

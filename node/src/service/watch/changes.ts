@@ -1,33 +1,27 @@
 /** The events of a watch. Their values are read and decrypted only when an encoder needs them. */
 import { type EventPosition, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
-import type { EventsResult } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/keys.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
-/** All changes of the revisions `from` to `upTo`, inclusive. */
-export interface Changes {
-  readonly from: Revision;
-  readonly upTo: Revision;
-  readonly list: readonly Change[];
-}
-
-interface ChangePorts {
-  readonly replica: Pick<ReplicaPort, "events" | "getAt">;
+export interface ChangePorts {
+  readonly replica: () => Pick<ReplicaPort, "events" | "getAt">;
   readonly sealer: Sealer;
 }
 
-/**
- * Strings of bytes sort like the bytes, and are compared many times faster. With a thousand
- * watches, most of the work for a put is to find those that it doesn't concern.
- */
+/** Strings of bytes sort like the bytes, take less memory, and are compared many times faster. */
 export function toOrder(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
 
+/** The inverse of `toOrder`. */
+export function fromOrder(order: string): Uint8Array {
+  return Buffer.from(order, "latin1");
+}
+
 /** @param revision the oldest one that is left */
-export function compacted(revision: Revision): ApiError {
+export function compacted(revision: number): ApiError {
   return new ApiError("REVISION_COMPACTED", `revisions before ${revision} are compacted`, {
     revision,
   });
@@ -36,25 +30,34 @@ export function compacted(revision: Revision): ApiError {
 /** A put or delete of one key. All watches that match it share the object. */
 export class Change {
   readonly type: "put" | "delete";
-  readonly key: Uint8Array;
   /** See `toOrder`. */
   readonly order: string;
   readonly revision: Revision;
-  /** The key didn't exist before. */
-  readonly created: boolean;
-  readonly #event: EventPosition & StoredEvent;
+  /** Its position within the revision. */
+  readonly sub: number;
+  /** The revision of the version that it replaced, or 0. */
+  readonly previousRevision: Revision;
   readonly #ports: ChangePorts;
   #hasPrevious: boolean;
 
+  /** It doesn't keep the event, whose key is a view of a whole block. */
   constructor(event: EventPosition & StoredEvent, ports: ChangePorts) {
     this.type = event.type;
-    this.key = event.key;
     this.order = toOrder(event.key);
     this.revision = event.revision;
-    this.created = event.type === "put" && event.previousRevision === 0;
-    this.#event = event;
+    this.sub = event.sub;
+    this.previousRevision = event.previousRevision;
     this.#ports = ports;
     this.#hasPrevious = !this.created;
+  }
+
+  get key(): Uint8Array {
+    return fromOrder(this.order);
+  }
+
+  /** The key didn't exist before. */
+  get created(): boolean {
+    return this.type === "put" && this.previousRevision === 0;
   }
 
   /** As the change left it; null when it was deleted. @throws ApiError REVISION_COMPACTED */
@@ -62,7 +65,7 @@ export class Change {
     if (this.type === "delete") return null;
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
-    const rest = await this.#ports.replica.events(this.revision, 0);
+    const rest = await this.#ports.replica().events({ revision: this.revision, sub: 0 }, 0);
     if (rest.type === "compacted") throw compacted(rest.revision);
     throw new Error(`revision ${this.revision} of a change is compacted, and its events aren't`);
   }
@@ -76,7 +79,7 @@ export class Change {
 
   /** The same change for a watch that began after what it replaced was compacted. */
   withoutPrevious(): Change {
-    const change = new Change(this.#event, this.#ports);
+    const change = new Change(this, this.#ports);
     change.#hasPrevious = false;
     return change;
   }
@@ -84,18 +87,10 @@ export class Change {
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
     const { replica, sealer } = this.#ports;
     const { key } = this;
-    const result = await replica.getAt(key, revision, "retained");
+    const result = await replica().getAt(key, revision, "retained");
     if (result.type === "failed") return "compacted";
     if (result.type === "absent") return null;
     const { record } = result;
     return { key, metadata: record, value: () => sealer.open(key, record.value) };
   }
-}
-
-export function changesOf(
-  { events, upTo }: Extract<EventsResult, { readonly type: "events" }>,
-  from: Revision,
-  ports: ChangePorts,
-): Changes {
-  return { from, upTo, list: events.map((event) => new Change(event, ports)) };
 }

@@ -1,8 +1,8 @@
-/** One watch: a key range and a cursor in the history. The hub (hub.ts) supplies its changes. */
-import type { Revision } from "../../kv/index.ts";
-import type { KeyRange } from "../authorization.ts";
+/** One watch: a key range and a cursor in the history. dispatcher.ts moves the cursor. */
+import type { Identity, KeyRange } from "../authorization.ts";
 import type { Caller } from "../gate.ts";
-import { type Change, toOrder } from "./changes.ts";
+import type { Change } from "./changes.ts";
+import type { WatchedRange } from "./range-index.ts";
 
 /** What a watch matches. */
 export interface WatchRequest {
@@ -16,65 +16,137 @@ export interface WatchRequest {
 /** The matching changes since the previous page. */
 export interface WatchPage {
   readonly changes: readonly Change[];
-  /** With this page, the watch has seen everything up to this revision. */
+  /** With this page and its rest, the watch has seen everything up to this revision. */
   readonly revision: number;
+  /**
+   * Reads the next changes of a revision that is too long for one page. It can be called again.
+   * null: the revision is complete.
+   * @throws ApiError REVISION_COMPACTED
+   */
+  readonly rest: (() => Promise<WatchPage>) | null;
 }
 
-interface WatchOwner {
-  readonly next: (watch: Watch, caller: Caller) => Promise<WatchPage>;
-  readonly waitsFrom: (watch: Watch) => number | null;
-  readonly closed: (watch: Watch) => void;
+/** The revisions and positions of a range's first and last event in a part of the history. */
+export interface Match {
+  readonly first: number;
+  readonly firstSub: number;
+  last: number;
+  lastSub: number;
+  /** That part is one revision that doesn't fit in a step. */
+  readonly isLong: boolean;
+}
+
+/**
+ * - `synced`: it has read all of its events that were dispatched.
+ * - `ready`: it probably has events at its cursor, and its consumer should read them.
+ * - `behind`: it waits for a sweep of the history to find its next event.
+ */
+type WatchState = "synced" | "ready" | "behind" | "closed";
+
+/** What watches and their streams need of the hub. */
+export interface WatchHub {
+  /** No synced watch has an unread event up to this revision. */
+  dispatched(): number;
+  /** Open watches on this node. */
+  count(): number;
+  /** @throws ApiError FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN */
+  authorize(watch: Watch, caller: Caller): void;
+  /**
+   * Reads a page, which may be empty, of a watch that is ready.
+   * @throws ApiError REVISION_COMPACTED, or as `authorize`
+   */
+  read(watch: Watch, caller: Caller): Promise<WatchPage>;
+  /** Calls `fail` if this node can't serve watches, until the returned function is called. */
+  onFailure(fail: (error: unknown) => void): () => void;
+  closed(watch: Watch): void;
 }
 
 /** An open watch. `Watches.open` creates it, and a `WatchStream` usually drives it. */
 export class Watch {
-  readonly request: WatchRequest;
-  readonly matches: (change: Change) => boolean;
-  /** The first revision that `next` hasn't returned yet. */
-  from: Revision;
-  readonly #owner: WatchOwner;
-  #isClosed = false;
+  readonly range: WatchedRange<Watch>;
+  readonly identity: Identity;
+  /** The revision that the client asked for. null: it starts after all acknowledged writes. */
+  readonly start: number | null;
+  /** The compact revision when it was opened. It can't see what is retained from before. */
+  readonly compactRevision: number;
+  /** It has no unread event before this revision. */
+  from: number;
+  state: WatchState = "synced";
+  /** Called whenever the state is set. */
+  listener: ((watch: Watch) => void) | null = null;
+  /** No later revision that was dispatched has an event for it. */
+  lastMatch = 0;
+  /** Where its events are, if its cursor is at a long revision. */
+  longMatch: Match | null = null;
+  /** Its index in `range.members`. */
+  slot = 0;
+  readonly #hub: WatchHub;
 
-  constructor(request: WatchRequest, from: Revision, owner: WatchOwner) {
-    this.request = request;
-    this.from = from;
-    this.#owner = owner;
-    const { range, only } = request;
-    const isWithin = within(range);
-    this.matches = (change) => (only === null || change.type === only) && isWithin(change);
+  constructor(
+    hub: WatchHub,
+    fields: Pick<Watch, "range" | "identity" | "start" | "compactRevision" | "from">,
+  ) {
+    this.#hub = hub;
+    this.range = fields.range;
+    this.identity = fields.identity;
+    this.start = fields.start;
+    this.compactRevision = fields.compactRevision;
+    this.from = fields.from;
   }
 
-  /**
-   * The next changes in order, whole revisions; none when the caller's deadline passes first. To be
-   * called again once they are sent. The caller must still have the right to read the range.
-   * @throws ApiError REVISION_COMPACTED, FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN
-   */
-  next(caller: Caller): Promise<WatchPage> {
-    return this.#owner.next(this, caller);
-  }
-
-  /** The revision that it's waiting for. null while it's reading or sending earlier ones. */
-  get waitsFrom(): number | null {
-    return this.#owner.waitsFrom(this);
+  /** It has read all of its events up to this revision, which never decreases. */
+  get progress(): number {
+    return Math.max(this.from - 1, this.state === "synced" ? this.#hub.dispatched() : 0);
   }
 
   get isClosed(): boolean {
-    return this.#isClosed;
+    return this.state === "closed";
   }
 
-  /** Ends a `next` that waits, with no changes. */
+  become(state: WatchState): void {
+    this.state = state;
+    this.listener?.(this);
+  }
+
+  /**
+   * Waits for the next changes of a watch that has no stream. The page is empty if the caller's
+   * deadline passes first, or if the watch is closed.
+   * @throws ApiError REVISION_COMPACTED, FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN
+   */
+  async next(caller: Caller): Promise<WatchPage> {
+    this.#hub.authorize(this, caller);
+    const endsAtMs = performance.now() + caller.deadlineMs;
+    while (!this.isClosed) {
+      if (this.state === "ready") {
+        const page = await this.#hub.read(this, caller);
+        if (page.changes.length > 0) return page;
+      } else if (!(await this.#changesState(endsAtMs - performance.now()))) break;
+    }
+    return { changes: [], revision: this.progress, rest: null };
+  }
+
   close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#owner.closed(this);
+    if (this.isClosed) return;
+    this.become("closed");
+    this.#hub.closed(this);
+  }
+
+  async #changesState(waitMs: number): Promise<boolean> {
+    const { promise, resolve, reject } = Promise.withResolvers<boolean>();
+    const timer = setTimeout(resolve, Math.max(0, waitMs), false);
+    const unsubscribe = this.#hub.onFailure(reject);
+    this.listener = () => resolve(true);
+    try {
+      return await promise;
+    } finally {
+      clearTimeout(timer);
+      unsubscribe();
+      this.listener = null;
+    }
   }
 }
 
-/** Whether a change's key is in the range. */
-function within({ start, end }: KeyRange): (change: Change) => boolean {
-  const first = toOrder(start);
-  if (end === null) return ({ order }) => order === first;
-  if (end.length === 0) return ({ order }) => order >= first;
-  const limit = toOrder(end);
-  return ({ order }) => order >= first && order < limit;
+/** Yields a page and the pages of its rest. */
+export async function* pagesFrom(first: WatchPage): AsyncGenerator<WatchPage, void> {
+  for (let page: WatchPage | undefined = first; page; page = await page.rest?.()) yield page;
 }

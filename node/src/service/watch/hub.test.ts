@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
-import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
+import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
 import type { Caller } from "../gate.ts";
 import type { Service } from "../service.ts";
@@ -145,48 +145,19 @@ test("watches that were busy at the same time share what they missed", async () 
   assert.equal(shared.size, 3, "each change is one object, so its text is made once");
 });
 
-/** From now on, the last change of each reading is read so many times. */
-function multiply({ api }: Store, count: number): void {
-  const { reader } = api.node.memory;
-  const events = reader.events.bind(reader);
-  reader.events = (...place) => {
-    const found = events(...place);
-    const event = found.type === "events" ? found.events.at(-1) : undefined;
-    return event === undefined ? found : { ...found, events: new Array(count).fill(event) };
-  };
-}
-
-test("a watch can begin at a revision with many changes that others have received", async () => {
-  await using store = await open();
-  multiply(store, 200_000);
-  const other = (await store.open()).next(store.caller);
-  const [, from = 0] = await Promise.all([store.put("a", "1"), store.put("a", "2")]);
-  await other;
-  const watch = await store.open({ from });
-  assert.equal((await watch.next(store.caller)).changes.length, 200_000);
-});
-
 test("many changes are dispatched in slices, and no watch misses them", async () => {
   await using store = await open();
-  const count = 30_000;
-  multiply(store, count);
-  const watches = await Promise.all(Array.from({ length: 20 }, () => store.open()));
-  const [quiet, late] = [await store.open({ only: "delete" }), await store.open()];
-  let seen = 0;
-  const pages = watches.map(async (watch) => {
-    const page = await watch.next(store.caller);
-    seen += 1;
-    return page;
+  const watches = await Promise.all(Array.from({ length: 2000 }, () => store.open()));
+  const ready = (): number => watches.filter(({ state }) => state === "ready").length;
+  const readyAfterTurn = new Promise<number>((resolve) => {
+    const [first = assert.fail()] = watches;
+    first.listener = () => setImmediate(() => resolve(ready()));
   });
-  const ending = quiet.next({ ...store.caller, deadlineMs: 50_000 });
-  const revision = await store.put("a", "1");
-  await until(() => seen > 0);
-  assert.ok(seen < watches.length, "others had a turn");
-  quiet.close();
-  assert.equal((await ending).revision, revision - 1);
-  const all = await Promise.all([...pages, late.next(store.caller)]);
-  assert.deepEqual(new Set(all.map(({ changes }) => changes.length)), new Set([count]));
-  assert.equal(new Set(all.map(({ changes }) => changes)).size, 1, "each has a list of its own");
+  const from = await store.put("a", "1");
+  assert.ok((await readyAfterTurn) < watches.length, "other work ran meanwhile");
+  watches.shift()?.close();
+  watches.push(await store.open({ from }));
+  for (const watch of watches) assert.equal((await watch.next(store.caller)).changes.length, 1);
 });
 
 test("a watch from a future revision reports nothing before it", async () => {
@@ -300,6 +271,27 @@ test("a watch ends when its caller loses the right to read, or the node shuts do
   await assert.rejects(watch.next(store.caller), { code: "SHUTTING_DOWN" });
   await assert.rejects(store.open(), { code: "SHUTTING_DOWN" });
 });
+
+for (const flag of ["--limits.watchesMax=100", "--limits.memoryBudgetBytes=4194304"]) {
+  test(`one identity can't take all watches with ${flag}`, async () => {
+    await using store = await open(flag);
+    const { watches, memory, gate } = store.service;
+    const opened: Watch[] = [];
+    await assert.rejects(
+      async () => {
+        while (opened.length < 10_000) opened.push(await store.open({ from: 1 }));
+      },
+      { code: "OVERLOADED" },
+    );
+    assert.ok(opened.length >= 80);
+    memory.streams.reserve(store.caller.identity, 10_000);
+    const identity = { ...gate.authenticate(store.api.bearer(), null), subject: "other" };
+    const request = { range: everything, from: null, only: null };
+    opened.push(await watches.open({ ...store.caller, identity }, request));
+    for (const watch of opened) watch.close();
+    assert.equal(memory.streams.bytes, 10_000);
+  });
+}
 
 test("no more watches are open than allowed", async () => {
   await using store = await open("--limits.watchesMax=2");

@@ -22,7 +22,6 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
   const encoder: WatchEncoder<string> = {
     batchBytes: 2,
     unreservedBytesMax: 0,
-    wholeRevisions: null,
     addEvent: async (events, { order }) => {
       if (order === control.unreadable) throw new Error("unreadable");
       events.push(order);
@@ -34,6 +33,9 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
       return control.written;
     },
     sendProgress: () => undefined,
+    sendFailure: (error) => {
+      throw error;
+    },
   };
   const range = { start: Buffer.from("a"), end: Buffer.from("z") };
   const add = async () => {
@@ -41,7 +43,7 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
     await stream.add(watch, encoder);
     return watch;
   };
-  const deliver = async (): Promise<void> => await stream.deliver(await add(), encoder);
+  const deliver = (): Promise<void> => add().then(() => stream.ended);
   return { caller, connection, stream, encoder, sent, control, add, deliver };
 }
 
@@ -141,5 +143,5 @@ test("a closed stream closes its watches, also one that is added later", async (
   await add();
   stream.close();
   await add();
-  assert.equal(api.setup.service.watches.count, 0);
+  await until(() => api.setup.service.watches.count === 0);
 });

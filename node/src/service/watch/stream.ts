@@ -8,16 +8,19 @@
  * watch API (https://etcd.io/docs/v3.5/learning/api_guarantees/#watch-apis), and Kubernetes' watch
  * cache depends on it.
  */
-import { toRevision } from "../../kv/index.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { MemoryClient } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { WatchBuffers } from "../limits/watch-buffers.ts";
 import type { Change } from "./changes.ts";
-import type { Watch } from "./cursor.ts";
+import { pagesFrom, type Watch, type WatchHub, type WatchPage } from "./cursor.ts";
 
 /** How often an idle watch reports its progress and has its client's credentials checked. */
 export const PROGRESS_INTERVAL_MS = 5_000;
+/** On a node with many watches, streams with more than this many are checked less often. */
+const FEW_WATCHES = 16;
+const INTERVAL_MS_PER_WATCH = 0.3;
+const INTERVAL_MS_MAX = 30_000;
 /** How long a progress request waits for the stream's watches to catch up. */
 const CATCH_UP_MS = 1_000;
 
@@ -42,8 +45,16 @@ export interface EventBatch<Event> {
   readonly first: number;
   /** The revision of the last event. */
   readonly revision: number;
+  /** The previous batch has events of the first revision. */
+  readonly isContinued: boolean;
   /** The next batch has more events of that revision. */
   readonly isPartial: boolean;
+}
+
+/** Events that don't fit in memory together. */
+export interface EventSource<Event> {
+  /** Reads the events anew, and passes them to `visit` one batch at a time. */
+  read(visit: (events: Event[]) => Written): Promise<void>;
 }
 
 /** An API's wire format for one watch. */
@@ -52,13 +63,11 @@ export interface WatchEncoder<Event> {
   readonly batchBytes: number;
   /** A larger batch counts against the memory budget until the client has read it. */
   readonly unreservedBytesMax: number;
-  /** null: a revision may be split between batches. */
-  readonly wholeRevisions: {
-    /** A larger revision isn't kept in memory as a whole. */
-    readonly bytesMax: number;
-    /** Sends a larger revision as one message, with `WatchStream.sendPart`. */
-    sendLong(changes: readonly Change[], revision: number): Promise<void>;
-  } | null;
+  /**
+   * Sends a revision that doesn't fit in a batch as one message. Without this method, the stream
+   * splits such a revision between batches.
+   */
+  sendLong?(source: EventSource<Event>, revision: number): Promise<void>;
   /**
    * Appends a change's event to the list and resolves with its size in bytes. It must not retain
    * large events: the stream frees them by dropping the list.
@@ -70,18 +79,33 @@ export interface WatchEncoder<Event> {
   sendEvents(batch: EventBatch<Event>): Written;
   /** The watch is idle, and all of its events up to `revision` have been sent. */
   sendProgress(revision: number): Written;
+  /** Reports why the stream has closed the watch. Throws the error to end the whole stream. */
+  sendFailure(error: unknown): Written;
 }
 
 export interface WatchStreamPorts {
+  readonly hub: WatchHub;
   readonly gate: Pick<Gate, "newestPositionFor">;
   readonly sends: TaskQueue;
   readonly buffers: WatchBuffers;
 }
 
+type Encoder = WatchEncoder<unknown>;
+
 export class WatchStream {
   readonly #ports: WatchStreamPorts;
   readonly #client: WatchClient;
-  readonly #watches = new Set<Watch>();
+  readonly #watches = new Map<Watch, Encoder>();
+  /** The watches in these states. The ready ones are served round-robin, a page at a time. */
+  readonly #ready = new Set<Watch>();
+  readonly #behind = new Set<Watch>();
+  /** Watches that may start at a future revision. */
+  readonly #future = new Set<Watch>();
+  /** The watch whose cursor may be ahead of what was sent. */
+  #current: Watch | null = null;
+  readonly #ended = Promise.withResolvers<void>();
+  readonly #unsubscribe: () => void = ignore;
+  #timer: NodeJS.Timeout | undefined;
   #caller: Caller | null = null;
   #authenticatedAtMs = 0;
   #isClosed = false;
@@ -97,55 +121,43 @@ export class WatchStream {
   constructor(ports: WatchStreamPorts, client: WatchClient) {
     this.#ports = ports;
     this.#client = client;
+    this.#ended.promise.catch(ignore);
+    this.#unsubscribe = ports.hub.onFailure(this.#fail);
   }
 
   /**
-   * Takes ownership of an open watch and confirms it to the client. Call `deliver` next. If the
-   * stream is already closed, it only closes the watch.
+   * Resolves when the stream is closed, and rejects when it fails. A failure in the middle of a
+   * revision destroys the connection, because nothing can follow half a revision.
+   * @throws ApiError TOKEN_EXPIRED, STALENESS_EXCEEDED, SHUTTING_DOWN, or what `sendFailure` throws
    */
-  async add<Event>(watch: Watch, encoder: WatchEncoder<Event>): Promise<void> {
-    if (this.#isClosed) {
-      watch.close();
-      return;
-    }
-    this.#watches.add(watch);
-    await this.inOrder(() => {
+  get ended(): Promise<void> {
+    return this.#ended.promise;
+  }
+
+  /**
+   * Confirms an open watch to the client, and from then on sends its events and progress until the
+   * watch is closed. If a revision is partly sent by then, its remaining events still follow.
+   */
+  add(watch: Watch, encoder: Encoder): Promise<void> {
+    return this.inOrder(() => {
+      if (this.#isClosed) watch.close();
+      if (watch.isClosed) return undefined;
       // A client that reconnects before the first event resumes after the reported revision.
-      if (watch.request.from === null) {
-        watch.from = toRevision(Math.max(watch.from, this.#reportedRevision + 1));
-      }
-      return encoder.sendCreated();
+      if (watch.start === null) watch.from = Math.max(watch.from, this.#reportedRevision + 1);
+      else if (watch.start > this.#ports.hub.dispatched() + 1) this.#future.add(watch);
+      this.#watches.set(watch, encoder);
+      const written = encoder.sendCreated();
+      watch.listener = this.#onState;
+      this.#onState(watch);
+      if (this.#timer === undefined) this.#scheduleCheck();
+      return written;
     });
-  }
-
-  /**
-   * Sends a watch's events and progress until it's removed or the client leaves. If it fails in the
-   * middle of a revision, it destroys the connection, because nothing can follow half a revision.
-   * @throws ApiError REVISION_COMPACTED, FORBIDDEN, TOKEN_EXPIRED, STALENESS_EXCEEDED,
-   * SHUTTING_DOWN, or another reason why this node can't serve
-   */
-  async deliver<Event>(watch: Watch, encoder: WatchEncoder<Event>): Promise<void> {
-    while (this.#isOpen(watch)) {
-      const { changes, revision } = await watch.next(this.#currentCaller());
-      if (!this.#isOpen(watch)) return;
-      if (changes.length > 0) {
-        await this.inOrder(() => this.#sendChanges(watch, encoder, changes));
-      } else if (!this.#isInRevision && revision >= this.#reportedRevision) {
-        await encoder.sendProgress(revision);
-      }
-    }
-  }
-
-  /** Closes a watch. If a revision is partly sent, its remaining events still follow. */
-  remove(watch: Watch): void {
-    watch.close();
-    this.#watches.delete(watch);
   }
 
   /** Closes all watches, also those that are added later. */
   close(): void {
-    this.#isClosed = true;
-    for (const watch of this.#watches) this.remove(watch);
+    this.#stop();
+    this.#ended.resolve();
   }
 
   /**
@@ -169,17 +181,6 @@ export class WatchStream {
   }
 
   /**
-   * Reserves memory for a part of a long revision while `send` produces and writes it. Only for
-   * `sendLong`; the stream releases the memory if that fails.
-   */
-  async sendPart(bytes: number, send: () => Promise<void>): Promise<void> {
-    const { connection, owner } = this.#client;
-    await this.#ports.buffers.reserve(connection, owner, bytes);
-    await send();
-    this.#ports.buffers.release(connection);
-  }
-
-  /**
    * Calls `send` once every watch has sent all events up to the cluster's current revision. If they
    * don't catch up within a second, it sends nothing, and the client asks again. Requests that
    * arrive meanwhile share the next response, and their promises resolve at once.
@@ -197,12 +198,15 @@ export class WatchStream {
   async #sendProgressOfAll(send: (revision: number) => Written): Promise<void> {
     const { revision } = await this.#ports.gate.newestPositionFor(this.#client.authenticate());
     const endsAtMs = performance.now() + CATCH_UP_MS;
-    while (performance.now() < endsAtMs && !this.#client.connection.destroyed) {
-      const watches = [...this.#watches];
+    while (performance.now() < endsAtMs && this.#isOpen) {
       const wanted = Math.max(revision, this.#reportedRevision);
-      // A client that reconnects would resume all watches here, also those that start later.
-      if (watches.some(({ request }) => (request.from ?? 0) > wanted + 1)) return;
-      if (!this.#isInRevision && watches.every(({ waitsFrom }) => (waitsFrom ?? 0) > wanted)) {
+      for (const watch of this.#future) {
+        // A client that reconnects would resume all watches here, also those that start later.
+        if ((watch.start ?? 0) > wanted + 1) return;
+        this.#future.delete(watch);
+      }
+      const isIdle = this.#current === null && this.#behind.size === 0;
+      if (isIdle && (this.#watches.size === 0 || this.#ports.hub.dispatched() >= wanted)) {
         await send(wanted);
         return;
       }
@@ -210,68 +214,170 @@ export class WatchStream {
     }
   }
 
-  #isOpen(watch: Watch): boolean {
-    return !watch.isClosed && !this.#client.connection.destroyed;
+  readonly #fail = (error: unknown): void => {
+    this.#stop();
+    void this.#sending.then(() => this.#ended.reject(error));
+  };
+
+  #stop(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    this.#unsubscribe();
+    void this.#ports.sends.map([...this.#watches.keys()], (watch) => watch.close());
   }
 
-  /** A revision that is partly sent is finished even if its watch has been removed. */
+  readonly #onState = (watch: Watch): void => {
+    if (watch.state === "behind") this.#behind.add(watch);
+    else this.#behind.delete(watch);
+    if (watch.isClosed) {
+      for (const watches of [this.#watches, this.#ready, this.#future]) watches.delete(watch);
+    }
+    if (watch.state !== "ready") return;
+    this.#ready.add(watch);
+    if (this.#current === null) this.#deliverAll().catch(this.#fail);
+  };
+
+  async #deliverAll(): Promise<void> {
+    // The iteration includes the watches that become ready meanwhile.
+    for (const watch of this.#ready) {
+      const encoder = this.#watches.get(watch);
+      if (!this.#isOpen || encoder === undefined) break;
+      this.#ready.delete(watch);
+      this.#current = watch;
+      const caller = this.#currentCaller();
+      try {
+        const page = await this.#ports.hub.read(watch, caller);
+        if (page.changes.length > 0)
+          await this.inOrder(() => this.#sendPages(watch, encoder, page));
+      } catch (error) {
+        await this.#failWatch(watch, encoder, error);
+      }
+    }
+    this.#current = null;
+  }
+
+  #failWatch(watch: Watch, encoder: Encoder, error: unknown): Promise<void> {
+    const send = (): Written => {
+      if (this.#client.connection.destroyed) throw error;
+      if (watch.isClosed || this.#isClosed) return undefined;
+      watch.close();
+      return encoder.sendFailure(error);
+    };
+    return this.inOrder(async () => await this.#ports.sends.run(send));
+  }
+
+  #scheduleCheck(): void {
+    if (this.#isClosed) return;
+    const watches = this.#watches.size > FEW_WATCHES ? this.#ports.hub.count() : 0;
+    const waitMs = Math.min(INTERVAL_MS_MAX, Math.round(watches * INTERVAL_MS_PER_WATCH));
+    const check = () => this.#checkAll().then(() => this.#scheduleCheck(), this.#fail);
+    this.#timer = setTimeout(check, Math.max(PROGRESS_INTERVAL_MS, waitMs));
+  }
+
+  /** Authorizes each watch again, and reports its progress. */
+  async #checkAll(): Promise<void> {
+    if (this.#watches.size === 0) return;
+    this.#caller = null;
+    const caller = this.#currentCaller();
+    for (const [watch, encoder] of this.#watches) {
+      if (!this.#isOpen) return;
+      try {
+        await this.#ports.sends.run(() => this.#check(watch, encoder, caller));
+      } catch (error) {
+        await this.#failWatch(watch, encoder, error);
+      }
+    }
+  }
+
+  #check(watch: Watch, encoder: Encoder, caller: Caller): Written {
+    if (!this.#isOpen || watch.isClosed) return undefined;
+    this.#ports.hub.authorize(watch, caller);
+    const { progress } = watch;
+    const isBusy = this.#isInRevision || watch === this.#current || watch.state === "ready";
+    return isBusy || progress < this.#reportedRevision ? undefined : encoder.sendProgress(progress);
+  }
+
+  get #isOpen(): boolean {
+    return !this.#isClosed && !this.#client.connection.destroyed;
+  }
+
+  /** A revision that is partly sent is finished even if its watch has been closed. */
   #continues(watch: Watch): boolean {
-    return (!watch.isClosed || this.#isInRevision) && !this.#client.connection.destroyed;
+    if (this.#isInRevision) return !this.#client.connection.destroyed;
+    return this.#isOpen && !watch.isClosed;
   }
 
   #currentCaller(): Caller {
     const nowMs = performance.now();
     if (this.#caller === null || nowMs - this.#authenticatedAtMs >= this.#client.reauthenticateMs) {
-      this.#caller = { ...this.#client.authenticate(), deadlineMs: PROGRESS_INTERVAL_MS };
+      this.#caller = this.#client.authenticate();
       this.#authenticatedAtMs = nowMs;
     }
     return this.#caller;
   }
 
-  /** Sends a page in batches: the values before a range delete can exceed this node's memory. */
-  async #sendChanges<Event>(
-    watch: Watch,
-    encoder: WatchEncoder<Event>,
-    changes: readonly Change[],
-  ): Promise<void> {
+  /** Sends a page and its rest. */
+  async #sendPages(watch: Watch, encoder: Encoder, first: WatchPage): Promise<void> {
     const { connection } = this.#client;
-    const { buffers } = this.#ports;
     try {
-      for (let first = 0; first < changes.length && this.#continues(watch); ) {
-        const events: Event[] = [];
-        try {
-          await this.#fill(events, encoder, { changes, first });
-        } catch (error) {
-          // The client still gets the complete revisions before the change that can't be read.
-          while (events.length > 0 && toBatch(events, changes, first).isPartial) events.pop();
-          if (events.length > 0) await this.#send(watch, encoder, toBatch(events, changes, first));
-          throw error;
-        }
-        const batch = toBatch(events, changes, first);
-        if (batch.isPartial && encoder.wholeRevisions !== null) {
-          first = await this.#sendLong(encoder.wholeRevisions.sendLong, watch, batch);
-          continue;
-        }
-        first += events.length;
-        await this.#send(watch, encoder, batch);
-        buffers.release(connection);
+      let page: WatchPage | undefined = first;
+      while (page !== undefined && this.#continues(watch)) {
+        await this.#sendPage(watch, encoder, page);
+        page = this.#isInRevision ? await page.rest?.() : undefined;
       }
     } finally {
       // The client discards the parts that it has, and resumes at that revision.
       if (this.#isInRevision) connection.destroy();
-      buffers.release(connection);
+      this.#ports.buffers.release(connection);
     }
   }
 
+  /** Sends a page in batches: the values before a range delete can exceed this node's memory. */
+  async #sendPage(watch: Watch, encoder: Encoder, page: WatchPage): Promise<void> {
+    const { changes } = page;
+    for (let first = 0; first < changes.length && this.#continues(watch); ) {
+      const events: unknown[] = [];
+      const toBatch = (): EventBatch<unknown> => this.#toBatch(events, page, first);
+      try {
+        await this.#fill(events, encoder, { changes, first });
+      } catch (error) {
+        // The client still gets the complete revisions before the change that can't be read.
+        while (events.length > 0 && toBatch().isPartial) events.pop();
+        if (events.length > 0) await this.#send(watch, encoder, toBatch());
+        throw error;
+      }
+      const batch = toBatch();
+      if (batch.isPartial && encoder.sendLong !== undefined) {
+        const { revision } = batch;
+        const long = changes.slice(first).filter((change) => change.revision <= revision);
+        first += long.length;
+        events.length = 0;
+        await this.#sendLong(watch, encoder, { changes: long, revision, rest: page.rest });
+      } else {
+        first += events.length;
+        await this.#send(watch, encoder, batch);
+      }
+      this.#ports.buffers.release(this.#client.connection);
+    }
+  }
+
+  #toBatch(events: unknown[], { changes, rest }: WatchPage, first: number): EventBatch<unknown> {
+    const end = first + events.length;
+    const revision = changes[end - 1]?.revision ?? 0;
+    const isPartial = rest !== null || changes[end]?.revision === revision;
+    return { events, changes, first, revision, isContinued: this.#isInRevision, isPartial };
+  }
+
   /** Reads the events of one batch, and reserves memory for them. */
-  async #fill<Event>(
-    events: Event[],
-    encoder: WatchEncoder<Event>,
-    { changes, first }: Pick<EventBatch<Event>, "changes" | "first">,
+  async #fill(
+    events: unknown[],
+    encoder: Encoder,
+    { changes, first }: Pick<EventBatch<unknown>, "changes" | "first">,
   ): Promise<void> {
     const { connection, owner } = this.#client;
     const { buffers } = this.#ports;
-    const { batchBytes, unreservedBytesMax, wholeRevisions } = encoder;
+    const { batchBytes, unreservedBytesMax } = encoder;
     let bytes = 0;
     for (let at = first, change = changes[at]; change !== undefined; change = changes[at]) {
       bytes += await encoder.addEvent(events, change);
@@ -282,19 +388,14 @@ export class WatchStream {
         await buffers.reserve(connection, owner, bytes);
         for (const one of changes.slice(first, at)) await encoder.addEvent(events, one);
       }
-      const mustContinue = wholeRevisions !== null && changes[at]?.revision === change.revision;
-      if (bytes >= (mustContinue ? wholeRevisions.bytesMax : batchBytes)) return;
+      if (bytes >= batchBytes) return;
     }
   }
 
   /** Writes through the scheduler, so that thousands of streams don't delay Raft's heartbeats. */
-  #send<Event>(
-    watch: Watch,
-    encoder: WatchEncoder<Event>,
-    batch: EventBatch<Event>,
-  ): Promise<Written> {
+  #send(watch: Watch, encoder: Encoder, batch: EventBatch<unknown>): Promise<Written> {
     return this.#ports.sends.run(() => {
-      // The watch may have been removed meanwhile, and another one may have its ID.
+      // The watch may have been closed meanwhile, and another one may have its ID.
       if (!this.#continues(watch)) return undefined;
       const written = encoder.sendEvents(batch);
       this.#isInRevision = batch.isPartial;
@@ -304,34 +405,27 @@ export class WatchStream {
     });
   }
 
-  /** Sends a batch and the rest of its last revision. Returns the index of the next change. */
-  async #sendLong<Event>(
-    sendLong: (changes: readonly Change[], revision: number) => Promise<void>,
-    watch: Watch,
-    { events, changes, first, revision }: EventBatch<Event>,
-  ): Promise<number> {
-    const end = changes.findLastIndex((one) => one.revision === revision) + 1;
-    events.length = 0;
-    this.#ports.buffers.release(this.#client.connection);
-    if (!this.#isOpen(watch)) return end;
+  /** Sends a page and its rest as one message, with one batch in memory at a time. */
+  async #sendLong(watch: Watch, encoder: Encoder, page: WatchPage): Promise<void> {
+    if (!this.#continues(watch)) return;
+    const read: EventSource<unknown>["read"] = async (visit) => {
+      for await (const { changes } of pagesFrom(page)) {
+        for (let first = 0; first < changes.length; ) {
+          const events: unknown[] = [];
+          this.#ports.buffers.release(this.#client.connection);
+          await this.#fill(events, encoder, { changes, first });
+          first += events.length;
+          await this.#ports.sends.run(() => visit(events.splice(0)));
+        }
+      }
+    };
     this.#isInRevision = true;
     try {
-      await sendLong(changes.slice(first, end), revision);
+      await encoder.sendLong?.({ read }, page.revision);
     } finally {
       this.#isInRevision = false;
     }
-    return end;
   }
-}
-
-function toBatch<Event>(
-  events: Event[],
-  changes: readonly Change[],
-  first: number,
-): EventBatch<Event> {
-  const end = first + events.length;
-  const revision = changes[end - 1]?.revision ?? 0;
-  return { events, changes, first, revision, isPartial: changes[end]?.revision === revision };
 }
 
 function ignore(): void {}

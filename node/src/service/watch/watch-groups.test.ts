@@ -12,14 +12,14 @@ function bytes(text: string): Uint8Array {
 const flags: KeyRange = { start: bytes("flags/"), end: bytes("flags0") };
 const identity = { subject: "anna", issuer: "kvcluster" };
 
-function watch(range: KeyRange, from: number, waitsFrom: number | null = null) {
-  return [{ request: { range }, from, waitsFrom }, identity] as const;
+function watch(keys: KeyRange, ...cursors: readonly number[]) {
+  return { keys, members: cursors.map((from) => ({ identity, progress: from - 1 })) };
 }
 
 test("watches of a client for the same keys are one group, as far behind as the slowest", () => {
   const one: KeyRange = { start: bytes("flags/"), end: null };
   const rest: KeyRange = { start: bytes("b"), end: bytes("") };
-  const watches = [watch(flags, 5, 11), watch(flags, 4), watch(one, 11), watch(rest, 10)];
+  const watches = [watch(flags, 11, 4), watch(one, 11), watch(rest, 10)];
   assert.deepEqual(groupWatches(watches, 10), [
     { ...identity, keys: "prefix", start: { key: "flags/" }, watches: 2, behind: 7 },
     { ...identity, keys: "range", start: { key: "b" }, end: { key: "" }, watches: 1, behind: 1 },

@@ -2,14 +2,12 @@
 import { prefixEnd, WATCH_GROUPS_MAX, type WatchGroup } from "@kvcluster/protocol";
 import type { Identity, KeyRange } from "../authorization.ts";
 import { keyToJson } from "../kv/keys.ts";
-import { toOrder } from "./changes.ts";
+import { clientKey } from "../limits/clients.ts";
 
-interface OpenWatch {
-  readonly request: { readonly range: KeyRange };
-  /** The first revision that its client has yet to get. */
-  readonly from: number;
-  /** The same while it waits; null while it doesn't. */
-  readonly waitsFrom: number | null;
+/** The watches of one range. A watch has read its events up to the revision `progress`. */
+interface Watched {
+  readonly keys: KeyRange;
+  readonly members: readonly { readonly identity: Identity; readonly progress: number }[];
 }
 
 /** Total size of the groups. It must fit in the response to a query between members. */
@@ -34,29 +32,30 @@ function describe({ identity, range, watches, behind }: Group): WatchGroup {
   return { subject, issuer, ...describeKeys(range), watches, behind };
 }
 
-/** Equal for watches of one group. As long as the keys, since there are thousands of them. */
-function nameOf({ subject, issuer }: Identity, { start, end }: KeyRange): string {
-  const lengths = [subject.length, issuer.length, start.length, end?.length].join();
-  return `${lengths} ${subject}${issuer}${toOrder(start)}${end === null ? "" : toOrder(end)}`;
+function groupByClient({ keys: range, members }: Watched, revision: number): Group[] {
+  const groups = new Map<string, Group>();
+  for (const { identity, progress } of members) {
+    const name = clientKey(identity);
+    const group = groups.get(name) ?? { identity, range, watches: 0, behind: 0 };
+    group.watches += 1;
+    group.behind = Math.max(group.behind, revision - progress);
+    groups.set(name, group);
+  }
+  return [...groups.values()];
+}
+
+function slowest<T extends { readonly behind: number }>(items: T[]): T[] {
+  return items.sort((a, b) => b.behind - a.behind).slice(0, WATCH_GROUPS_MAX);
 }
 
 /** @param revision this node's latest revision */
-export function groupWatches(
-  watches: Iterable<readonly [OpenWatch, Identity]>,
-  revision: number,
-): readonly WatchGroup[] {
-  const groups = new Map<string, Group>();
-  for (const [{ request, from, waitsFrom }, identity] of watches) {
-    const { range } = request;
-    const name = nameOf(identity, range);
-    const group = groups.get(name) ?? { identity, range, watches: 0, behind: 0 };
-    group.watches += 1;
-    group.behind = Math.max(group.behind, revision + 1 - (waitsFrom ?? from));
-    groups.set(name, group);
-  }
-  const latest = [...groups.values()]
-    .sort((a, b) => b.behind - a.behind)
-    .slice(0, WATCH_GROUPS_MAX);
+export function groupWatches(ranges: readonly Watched[], revision: number): readonly WatchGroup[] {
+  // The slowest groups are in the slowest ranges, which are much cheaper to find.
+  const lags = ranges.map((range) => ({
+    range,
+    behind: range.members.reduce((most, { progress }) => Math.max(most, revision - progress), 0),
+  }));
+  const latest = slowest(slowest(lags).flatMap(({ range }) => groupByClient(range, revision)));
   let bytesLeft = REPORT_BYTES_MAX;
   return latest.map(describe).filter((group) => {
     const bytes = Buffer.byteLength(JSON.stringify(group));

@@ -3,7 +3,7 @@
  * on the old state before it is closed. Read errors are reported, so that a node that can't read
  * its state stops serving.
  */
-import type { IdempotencyRecord, KvRecord, Revision } from "../../kv/index.ts";
+import type { EventPosition, IdempotencyRecord, KvRecord, Revision } from "../../kv/index.ts";
 import { StorageError } from "../../mvcc/index.ts";
 import type {
   EventsResult,
@@ -46,7 +46,7 @@ export class CurrentReader implements StateReader {
     }
   }
 
-  events(from: Revision, bytesMax: number, window?: HistoryWindow): EventsResult {
+  events(from: EventPosition, bytesMax: number, window?: HistoryWindow): EventsResult {
     try {
       return this.#current.reader.events(from, bytesMax, window);
     } catch (error) {

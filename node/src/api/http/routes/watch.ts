@@ -25,7 +25,7 @@ import {
 } from "../../../service/index.ts";
 import { rangeParameters, readRange } from "../request/parameters.ts";
 import { errorOf, problemResponse } from "../response/problem.ts";
-import { writeNow, writePiece } from "../response/write-piece.ts";
+import { writeNow } from "../response/write-piece.ts";
 import {
   binary,
   type Call,
@@ -163,15 +163,16 @@ const plainTexts = new TextCache(false);
 const textsWithPrevious = new TextCache(true);
 
 /** A batch may begin or end inside an event. Clients never dispatch an incomplete one. */
-function encodeBatch({ events, changes, first }: EventBatch<string>): string {
+function encodeBatch(batch: EventBatch<string>): string {
+  const { events, changes, first } = batch;
   let piece = "";
-  let at = first;
-  for (const text of events) {
-    const revision = changes[at]?.revision ?? 0;
-    piece += changes[at - 1]?.revision === revision ? "," : eventStart("changes", revision);
-    piece += text;
-    at += 1;
-    if (changes[at]?.revision !== revision) piece += EVENT_END;
+  let isInEvent = batch.isContinued;
+  for (const [at, text] of events.entries()) {
+    const revision = changes[first + at]?.revision ?? 0;
+    piece += (isInEvent ? "," : eventStart("changes", revision)) + text;
+    isInEvent =
+      at + 1 < events.length ? changes[first + at + 1]?.revision === revision : batch.isPartial;
+    if (!isInEvent) piece += EVENT_END;
   }
   return piece;
 }
@@ -187,17 +188,19 @@ function encoderOf(
     batchBytes: BATCH_CHARS,
     // A batch of small changes is never longer.
     unreservedBytesMax: 2 * BATCH_CHARS,
-    wholeRevisions: null,
     addEvent: async (events, change) => {
       const text = await texts.get(change, sends);
       events.push(text);
       return text.length + FRAMING_CHARS;
     },
     // The event's ID lets a client resume if its connection breaks before the first change.
-    sendCreated: () => writePiece(response, progressOf(watch.from - 1), sends),
+    sendCreated: () => writeNow(response, progressOf((watch.start ?? watch.from) - 1)),
     sendEvents: (batch) => writeNow(response, encodeBatch(batch)),
     // It also keeps proxies from closing an idle connection.
-    sendProgress: (revision) => writePiece(response, progressOf(revision), sends),
+    sendProgress: (revision) => writeNow(response, progressOf(revision)),
+    sendFailure: (error) => {
+      throw error;
+    },
   };
 }
 
@@ -239,7 +242,7 @@ async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
       response.once("close", () => stream.close());
       try {
         await stream.add(watch, encoder);
-        await stream.deliver(watch, encoder);
+        if (!response.destroyed) await stream.ended;
       } catch (error) {
         if (response.destroyed) return;
         // The status is sent already, so the reason comes as an event.

@@ -1,0 +1,255 @@
+/**
+ * Finds out which watches have events, like etcd's watchableStore. One loop matches each new
+ * revision against the index of ranges, so a write costs nothing for unrelated watches. A second
+ * loop sweeps the history once for all watches that are behind (etcd's `syncWatchers`).
+ *
+ * Both loops only move cursors. A watch reads its events when its client can take them. So no watch
+ * has a queue, a timer or a pending promise, and a slow one takes no more memory than an idle one.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { EventPosition } from "../../kv/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import type { Change } from "./changes.ts";
+import type { Match, Watch, WatchPage } from "./cursor.ts";
+import { type History, isBefore, RECENT_MAX, type Step, startOf } from "./history.ts";
+import { RangeIndex, type WatchedRange } from "./range-index.ts";
+
+/** Watches that a loop updates in one turn of the event loop. Each may start its stream's work. */
+const WATCHES_PER_TURN = 512;
+/** A page ends after this many changes if it can. A client that doesn't read holds one page. */
+const PAGE_CHANGES = 256;
+
+type Range = WatchedRange<Watch>;
+
+/** The ranges that have events in some whole revisions. */
+interface Scan {
+  readonly matches: ReadonlyMap<Range, Match>;
+  readonly upTo: number;
+}
+
+interface DispatcherPorts {
+  readonly history: History;
+  readonly tasks: TaskQueue;
+  /** The history can't be read. */
+  readonly fail: (error: unknown) => void;
+}
+
+export class Dispatcher {
+  readonly ranges: RangeIndex<Watch> = new RangeIndex();
+  /** The state can be read up to this revision. */
+  applied = 0;
+  /** No synced watch has an unread event up to this revision. */
+  dispatched = 0;
+  /** Matching has begun up to this revision, so a new watch must look for these events itself. */
+  #scanned = 0;
+  readonly #ports: DispatcherPorts;
+  /** The watches that are behind, and wait for the next sweep. */
+  #waiting = new Set<Watch>();
+  #sweeping = new Set<Watch>();
+  #isDispatching = false;
+  #isSweeping = false;
+
+  constructor(ports: DispatcherPorts) {
+    this.#ports = ports;
+  }
+
+  /** Adds a watch whose range comes from `ranges.intern`. */
+  add(watch: Watch): void {
+    const { range } = watch;
+    watch.slot = range.members.length;
+    // Most ranges have one watch, and `push` would allocate room for 17.
+    if (watch.slot === 0) range.members = [watch];
+    else range.members.push(watch);
+    watch.lastMatch = this.#scanned;
+    if (watch.from < watch.compactRevision) watch.become("ready");
+    else this.#settle(watch, this.#scanned - watch.from < RECENT_MAX);
+  }
+
+  remove(watch: Watch): void {
+    const { range, slot } = watch;
+    const last = range.members.pop();
+    if (last !== undefined && last !== watch) {
+      range.members[slot] = last;
+      last.slot = slot;
+    }
+    if (range.members.length === 0) this.ranges.delete(range);
+    this.#waiting.delete(watch);
+    this.#sweeping.delete(watch);
+  }
+
+  onApplied(revision: number): void {
+    this.applied = Math.max(this.applied, revision);
+    if (this.ranges.isEmpty) this.#advanceTo(this.applied);
+    if (this.#isDispatching || this.dispatched >= this.applied) return;
+    this.#isDispatching = true;
+    setImmediate(() => this.#dispatch().catch(this.#ports.fail));
+  }
+
+  /**
+   * Reads the next page of a watch that is ready, and moves its cursor. The page may be empty.
+   * @throws ApiError REVISION_COMPACTED
+   */
+  async read(watch: Watch): Promise<WatchPage> {
+    const { from, longMatch } = watch;
+    watch.longMatch = null;
+    const page =
+      longMatch?.first === from
+        ? await this.#readPart(watch.range, longMatch, longMatch.firstSub)
+        : await this.#readRevisions(watch.range, from);
+    watch.from = Math.max(from, page.revision + 1);
+    this.#settle(watch, page.changes.length > 0 || this.#ports.history.isRecent(watch.from));
+    return page;
+  }
+
+  async #readRevisions(range: Range, from: number): Promise<WatchPage> {
+    const { list, next } = await this.#ports.history.read(startOf(from));
+    // A long revision is left to a sweep, which searches it once for all watches.
+    if (next.sub > 0) return { changes: [], revision: from - 1, rest: null };
+    return await this.#ports.tasks.run(() => {
+      const found = list.filter((change) => change.revision >= from && range.matches(change));
+      const revision = found[PAGE_CHANGES]?.revision ?? next.revision - 1;
+      const changes = found.filter((change) => change.revision <= revision);
+      return { changes: changes.length === list.length ? list : changes, revision, rest: null };
+    });
+  }
+
+  /** Reads a page of a long revision, from the event `sub` on. */
+  async #readPart(range: Range, match: Match, sub: number): Promise<WatchPage> {
+    const { revision } = startOf(match.first);
+    const { list, next } = await this.#ports.history.read({ revision, sub });
+    const isWanted = (one: Change): boolean =>
+      one.sub >= sub && one.sub <= match.lastSub && one.revision === revision && range.matches(one);
+    const changes = await this.#ports.tasks.run(() => list.filter(isWanted).slice(0, PAGE_CHANGES));
+    const last = changes.at(-1);
+    if (last === undefined) {
+      if (next.sub === 0) throw new Error(`an event of revision ${revision} is missing`);
+      return await this.#readPart(range, match, next.sub);
+    }
+    const rest = () => this.#readPart(range, match, last.sub + 1);
+    return { changes, revision, rest: last.sub < match.lastSub ? rest : null };
+  }
+
+  /** @param readsOn its next step is cheap to read, or probably has events for it */
+  #settle(watch: Watch, readsOn: boolean): void {
+    if (watch.isClosed) return;
+    if (watch.from > watch.lastMatch) watch.become("synced");
+    else watch.become(readsOn ? "ready" : "behind");
+    if (watch.state !== "behind") return;
+    this.#waiting.add(watch);
+    if (this.#isSweeping) return;
+    this.#isSweeping = true;
+    setImmediate(() => this.#sweepAll().catch(this.#ports.fail));
+  }
+
+  #advanceTo(revision: number): void {
+    this.dispatched = Math.max(this.dispatched, revision);
+    this.#scanned = Math.max(this.#scanned, revision);
+  }
+
+  async #dispatch(): Promise<void> {
+    try {
+      while (this.dispatched < this.applied) {
+        const scan = await this.#scan(this.dispatched + 1, "new");
+        await forEachMatch(scan, (watch, match) => {
+          watch.lastMatch = Math.max(watch.lastMatch, match.last);
+          if (watch.state === "synced") wake(watch, match);
+        });
+        this.#advanceTo(scan.upTo);
+      }
+    } finally {
+      this.#isDispatching = false;
+    }
+  }
+
+  async #sweepAll(): Promise<void> {
+    try {
+      while (this.#waiting.size > 0) {
+        [this.#sweeping, this.#waiting] = [this.#waiting, this.#sweeping];
+        await this.#sweep(this.#sweeping);
+      }
+    } finally {
+      this.#isSweeping = false;
+    }
+  }
+
+  /** Moves each watch to its next event, or past the history, and takes it out of the set. */
+  async #sweep(watches: Set<Watch>): Promise<void> {
+    let from = Number.POSITIVE_INFINITY;
+    for (const watch of watches) from = Math.min(from, watch.from);
+    for (const end = this.#scanned; from <= end && watches.size > 0; ) {
+      const scan = await this.#scan(from, "old");
+      await forEachMatch(scan, (watch, match) => {
+        if (watches.delete(watch)) wake(watch, match);
+      });
+      from = scan.upTo + 1;
+    }
+    for (const watch of watches) {
+      watches.delete(watch);
+      watch.from = Math.max(watch.from, from);
+      this.#settle(watch, true);
+      if (watches.size % WATCHES_PER_TURN === 0) await nextTurn();
+    }
+  }
+
+  /** Matches one step against the index, or all steps of a long revision. */
+  async #scan(from: number, age: "new" | "old"): Promise<Scan> {
+    const { history } = this.#ports;
+    const matches = new Map<Range, Match>();
+    let at = startOf(from);
+    try {
+      do {
+        const step = await (age === "new" ? history.readNew(at) : history.read(at));
+        const { revision, sub } = step.next;
+        if (age === "new") this.#scanned = Math.max(this.#scanned, revision - (sub > 0 ? 0 : 1));
+        await this.#match(step, at, matches);
+        at = step.next;
+      } while (at.sub > 0);
+      return { matches, upTo: at.revision - 1 };
+    } catch (error) {
+      if (!(error instanceof ApiError && error.code === "REVISION_COMPACTED")) throw error;
+      // Any range may have had events there. Each watch gets the error when it reads them.
+      const upTo = (error.extras.revision ?? 0) - 1;
+      const lost = { first: from, last: upTo, firstSub: 0, lastSub: 0, isLong: false };
+      for (const range of this.ranges.all()) matches.set(range, lost);
+      this.#scanned = Math.max(this.#scanned, upTo);
+      return { matches, upTo };
+    }
+  }
+
+  async #match(step: Step, from: EventPosition, matches: Map<Range, Match>): Promise<void> {
+    const isLong = from.sub > 0 || step.next.sub > 0;
+    await this.#ports.tasks.map(step.list, (change) => {
+      if (isBefore(change, from)) return;
+      const { revision, sub } = change;
+      for (const range of this.ranges.matching(change)) {
+        let match = matches.get(range);
+        if (match === undefined) {
+          match = { first: revision, last: revision, firstSub: sub, lastSub: sub, isLong };
+          matches.set(range, match);
+        }
+        match.last = revision;
+        match.lastSub = sub;
+      }
+    });
+  }
+}
+
+/** Visits the watches whose cursors aren't past their range's events. */
+async function forEachMatch(scan: Scan, visit: (watch: Watch, match: Match) => void) {
+  let count = 0;
+  for (const [range, match] of scan.matches) {
+    // A copy, because a watch that closes meanwhile moves another one.
+    for (const watch of range.members.slice()) {
+      if (watch.from <= match.last) visit(watch, match);
+      count += 1;
+      if (count % WATCHES_PER_TURN === 0) await nextTurn();
+    }
+  }
+}
+
+function wake(watch: Watch, match: Match): void {
+  watch.from = Math.max(watch.from, match.first);
+  watch.longMatch = match.isLong ? match : null;
+  watch.become("ready");
+}

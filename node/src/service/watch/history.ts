@@ -1,0 +1,113 @@
+/** Reads the history for all watches of a node, in steps of bounded size that they share. */
+import { LRUCache } from "lru-cache";
+import { type EventPosition, type Revision, toRevision } from "../../kv/index.ts";
+import { Semaphore } from "../limits/semaphore.ts";
+import { Change, type ChangePorts, compacted } from "./changes.ts";
+
+/** Stored events after which a step ends. */
+const STEP_BYTES = 64 * 1024;
+/** The latest changes that stay in memory. */
+export const RECENT_MAX = 1024;
+/** Recent steps are joined until they have this many changes. */
+const JOINED_MAX = 64;
+/** Older steps in memory. Each read searches all of them. */
+const OLDER_STEPS_MAX = 256;
+/** The heap of a change without its key. */
+const CHANGE_BYTES = 128;
+
+/** Consecutive changes: either whole revisions, or a part of one long revision. */
+export interface Step {
+  readonly from: EventPosition;
+  /** Where the next step begins. Its `sub` is 0 unless this step ends within a revision. */
+  readonly next: EventPosition;
+  readonly list: readonly Change[];
+}
+
+/** Every read throws ApiError REVISION_COMPACTED if the events are gone. */
+export class History {
+  readonly #ports: ChangePorts;
+  /** The latest whole revisions, without gaps. */
+  #recent: Step[] = [];
+  #recentChanges = 0;
+  readonly #older: LRUCache<Step, Step>;
+  /** One read at a time, because its step often serves the next ones, too. */
+  readonly #reads = new Semaphore(1);
+
+  constructor(ports: ChangePorts, cacheBytes: number) {
+    this.#ports = ports;
+    this.#older = new LRUCache({
+      max: OLDER_STEPS_MAX,
+      maxSize: cacheBytes,
+      sizeCalculation: ({ list }) =>
+        list.reduce((sum, { order }) => sum + CHANGE_BYTES + order.length, CHANGE_BYTES),
+    });
+  }
+
+  /** Reads the next step of new revisions. It doesn't wait for the reads of slow watches. */
+  async readNew(from: EventPosition): Promise<Step> {
+    const step = await this.#load(from);
+    if (from.sub > 0 || step.next.sub > 0) return step;
+    if (this.#recent.at(-1)?.next.revision !== from.revision) {
+      this.#recent = [];
+      this.#recentChanges = 0;
+    }
+    this.#recent.push(step);
+    this.#recentChanges += step.list.length;
+    while (this.#recentChanges > RECENT_MAX && this.#recent.length > 1) {
+      this.#recentChanges -= this.#recent.shift()?.list.length ?? 0;
+    }
+    return step;
+  }
+
+  /** Returns a step that contains a position. It may begin earlier. */
+  async read(at: EventPosition): Promise<Step> {
+    const load = async (): Promise<Step> => {
+      const step = this.#findOlder(at) ?? (await this.#load(at));
+      this.#older.set(step, step);
+      return step;
+    };
+    const cached = this.#findRecent(at.revision) ?? this.#findOlder(at);
+    return cached ?? (await this.#reads.run(null, Number.POSITIVE_INFINITY, load));
+  }
+
+  /** Whether a revision is among the latest ones, which are in memory. */
+  isRecent(revision: number): boolean {
+    const first = this.#recent[0]?.from.revision ?? 0;
+    return revision >= first && revision < (this.#recent.at(-1)?.next.revision ?? 0);
+  }
+
+  #findRecent(revision: Revision): Step | undefined {
+    if (!this.isRecent(revision)) return undefined;
+    let at = this.#recent.findLastIndex(({ from }) => from.revision <= revision);
+    const first = this.#recent[at];
+    if (first === undefined) return undefined;
+    let { list, next } = first;
+    while (list.length < JOINED_MAX) {
+      at += 1;
+      const step = this.#recent[at];
+      if (step === undefined) break;
+      list = list.concat(step.list);
+      next = step.next;
+    }
+    return { from: first.from, next, list };
+  }
+
+  #findOlder(at: EventPosition): Step | undefined {
+    return this.#older.find(({ from, next }) => !isBefore(at, from) && isBefore(at, next));
+  }
+
+  async #load(from: EventPosition): Promise<Step> {
+    const result = await this.#ports.replica().events(from, STEP_BYTES);
+    if (result.type === "compacted") throw compacted(result.revision);
+    const list = result.events.map((event) => new Change(event, this.#ports));
+    return { from, next: result.next, list };
+  }
+}
+
+export function startOf(revision: number): EventPosition {
+  return { revision: toRevision(revision), sub: 0 };
+}
+
+export function isBefore(a: EventPosition, b: EventPosition): boolean {
+  return a.revision < b.revision || (a.revision === b.revision && a.sub < b.sub);
+}
