@@ -19,7 +19,7 @@ export const defaultLimits = {
   /** Keys counted beyond the page by `count=true`. */
   countMax: 1_000_000,
   /** Keys that one range delete may delete. */
-  rangeDeleteKeysMax: 10_000,
+  rangeDeleteKeysMax: 1_000_000,
   /** Leases of the whole cluster. */
   leasesMax: 100_000,
   /** Bytes of request line and headers. Holds a fully percent-encoded key and a token. */

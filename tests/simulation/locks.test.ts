@@ -31,14 +31,12 @@ interface Holder {
 }
 
 function etcdMutex(key: Uint8Array, lease: bigint): Command {
-  const queue = { start: Buffer.from("job/"), end: Buffer.from("job0") };
-  const owner = { type: "range", range: queue, limit: null, keysOnly: false } as const;
   const range = { start: key, end: null };
   return {
     ...{ type: "transaction", keysMax: 1000, bytesMax: 100_000 },
     comparisons: [{ range, target: "createRevision", operator: "=", operand: 0 }],
-    success: [{ type: "put", key, value: key, lease, returnsPrevious: false }, owner],
-    failure: [owner],
+    success: [{ type: "put", key, value: key, lease, returnsPrevious: false }],
+    failure: [],
   };
 }
 

@@ -68,6 +68,8 @@ const rules = {
     ),
     /** Size of a page. Its first item may exceed it. */
     pageBytesMax: fixed(4 * MIB, "limits.pageItemsMax"),
+    /** Size of the deletions of one command. A key counts twice, plus 48 bytes. */
+    rangeDeleteBytesMax: memoryShare(16, 16, 256),
     /** Keys that `count=true` counts beyond the page. */
     countMax: fixed(1_000_000, "limits.pageItemsMax"),
     /** Size of the request line and headers: a percent-encoded key, and 20 KiB for the token. */

@@ -4,17 +4,10 @@
  */
 
 export { applyCommand, isRetriedByProposer, keysRead, readsRange } from "./apply/apply.ts";
-export { DELETION_BYTES_MAX, leaseAfter, leasedKeyBytes } from "./apply/lease.ts";
+export { LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
+export { deletionBytesMax } from "./apply/range-budget.ts";
 export type { EffectSink, StateView } from "./apply/state.ts";
-export type { Row, Rows, SeenKey } from "./apply/transaction.ts";
-export {
-  type Evaluated,
-  evaluate,
-  type OperationResult,
-  type Outcome,
-  type Read,
-  satisfies,
-} from "./apply/transaction.ts";
+export { holdsFor, satisfies } from "./apply/transaction.ts";
 export {
   checkFeatureVersion,
   FEATURE_VERSION,
@@ -120,14 +113,15 @@ export {
   allComparisons,
   allOperations,
   allPuts,
-  rewrite,
   TRANSACTION_DEPTH_MAX,
+  toLogged,
 } from "./transaction-tree.ts";
 export type {
   ClusterSettings,
   Command,
   CommandFailure,
   CommandResult,
+  ComparedValues,
   Comparison,
   ComparisonOperator,
   Condition,
@@ -141,6 +135,7 @@ export type {
   LeaseRef,
   MetadataComparison,
   PutOperation,
+  RangeLimits,
   RecordMetadata,
   Reencryption,
   RetryableCommand,
@@ -149,8 +144,8 @@ export type {
   StoredLease,
   StoredRecord,
   Transaction,
-  TransactionLimits,
   TransactionOperation,
   TransactionPut,
 } from "./types.ts";
 export { LEASE_ID_MAX, NO_LEASE, toRevision } from "./types.ts";
+export { endsBefore, isEmptySpan, nextKey, WriteSet, type Written } from "./write-set.ts";

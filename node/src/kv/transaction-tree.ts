@@ -1,53 +1,61 @@
 /** Traverses and rewrites the nested branches of a transaction. apply/transaction.ts runs it. */
 import type { Transaction, TransactionOperation, TransactionPut } from "./types.ts";
 
-/** Maximum nesting depth of transactions, including the outermost one. */
-export const TRANSACTION_DEPTH_MAX = 4;
+/**
+ * Maximum nesting depth of transactions, including the outermost one. etcd's default of 128
+ * operations allows as many levels, and an empty transaction below them.
+ */
+export const TRANSACTION_DEPTH_MAX = 129;
 
 /** The operations of all branches at all levels, including the nested transactions themselves. */
-export function allOperations<C>({
-  success,
-  failure,
-}: Transaction<C>): readonly TransactionOperation<C>[] {
-  return [...success, ...failure].flatMap((one) =>
-    one.type === "transaction" ? [one, ...allOperations(one)] : one,
-  );
+export function allOperations<C, R>(
+  { success, failure }: Transaction<C, R>,
+  found: TransactionOperation<C, R>[] = [],
+): readonly TransactionOperation<C, R>[] {
+  for (const branch of [success, failure]) {
+    for (const one of branch) {
+      found.push(one);
+      if (one.type === "transaction") allOperations(one, found);
+    }
+  }
+  return found;
 }
 
 /** The comparisons at all levels. */
-export function allComparisons<C>(transaction: Transaction<C>): readonly C[] {
-  return transaction.comparisons.concat(
-    allOperations(transaction).flatMap((one) =>
-      one.type === "transaction" ? one.comparisons : [],
-    ),
-  );
+export function allComparisons<C, R>(transaction: Transaction<C, R>): readonly C[] {
+  const found = [...transaction.comparisons];
+  for (const one of allOperations(transaction)) {
+    if (one.type === "transaction") found.push(...one.comparisons);
+  }
+  return found;
 }
 
 /** The puts of all branches at all levels. */
-export function allPuts<C>(transaction: Transaction<C>): readonly TransactionPut[] {
+export function allPuts<C, R>(transaction: Transaction<C, R>): readonly TransactionPut[] {
   return allOperations(transaction).filter((one) => one.type === "put");
 }
 
-interface Rewrites<From, To> {
-  readonly comparison: (comparison: From) => To;
-  readonly put?: (put: TransactionPut) => TransactionOperation<To>;
-  /** Operations to leave out. */
-  readonly omits?: (operation: TransactionOperation<From>) => boolean;
+/** How `toLogged` converts the parts of a transaction. */
+interface Conversions<C, R> {
+  readonly comparison: (comparison: C) => Transaction["comparisons"][number];
+  readonly put: (put: TransactionPut) => TransactionOperation;
+  /** Returns null to leave the read out. */
+  readonly range: (read: R) => TransactionOperation | null;
 }
 
-/** A copy of a transaction, with other comparisons and puts at all levels. */
-export function rewrite<From, To>(
-  { comparisons, success, failure }: Transaction<From>,
-  rewrites: Rewrites<From, To>,
-): Transaction<To> {
-  const rewriteOne = (one: TransactionOperation<From>): TransactionOperation<To> => {
-    if (one.type === "transaction") return { type: one.type, ...rewrite(one, rewrites) };
-    return one.type === "put" ? (rewrites.put?.(one) ?? one) : one;
+/** Converts a transaction to the form that it has in the log. */
+export function toLogged<C, R>(
+  { comparisons, success, failure }: Transaction<C, R>,
+  convert: Conversions<C, R>,
+): Transaction {
+  const convertOne = (one: TransactionOperation<C, R>): TransactionOperation | null => {
+    if (one.type === "transaction") return { type: one.type, ...toLogged(one, convert) };
+    if (one.type === "range") return convert.range(one);
+    return one.type === "put" ? convert.put(one) : one;
   };
-  const isKept = (one: TransactionOperation<From>): boolean => rewrites.omits?.(one) !== true;
   return {
-    comparisons: comparisons.map(rewrites.comparison),
-    success: success.filter(isKept).map(rewriteOne),
-    failure: failure.filter(isKept).map(rewriteOne),
+    comparisons: comparisons.map(convert.comparison),
+    success: success.map(convertOne).filter((one) => one !== null),
+    failure: failure.map(convertOne).filter((one) => one !== null),
   };
 }

@@ -78,7 +78,7 @@ export type LeaseEnd = "expired" | "revoked";
 
 /** A lease as its row holds it. */
 export interface StoredLease extends Lease {
-  /** Upper bound on the bytes that deleting its keys writes (`leasedKeyBytes`). */
+  /** Upper bound on the bytes that deleting its keys writes (`deletionBytesMax`). */
   readonly keyBytes: number;
   /** The log entry that granted it. Distinguishes it from an earlier lease with this ID. */
   readonly grantedAt: number;
@@ -123,11 +123,22 @@ export interface ComparedValues {
 
 export type Comparison = MetadataComparison | ComparedValues;
 
-/** If all comparisons hold, runs `success`, else `failure` (etcd's TxnRequest). */
-export interface Transaction<C = Comparison> {
+/**
+ * All that the log has of a read at an explicit revision: the transaction fails if that revision is
+ * compacted or in the future. Other reads aren't in the log.
+ */
+export interface PastRead {
+  readonly revision: Revision;
+}
+
+/**
+ * If all comparisons hold, runs `success`, else `failure` (etcd's TxnRequest). `C` is the type of
+ * its comparisons and `R` that of its reads, which differ between a request and the log.
+ */
+export interface Transaction<C = Comparison, R = PastRead> {
   readonly comparisons: readonly C[];
-  readonly success: readonly TransactionOperation<C>[];
-  readonly failure: readonly TransactionOperation<C>[];
+  readonly success: readonly TransactionOperation<C, R>[];
+  readonly failure: readonly TransactionOperation<C, R>[];
 }
 
 /** A put in a transaction (etcd's `PutRequest`). */
@@ -145,24 +156,19 @@ export interface TransactionPut extends PutOperation {
 }
 
 /** One operation in a branch of a transaction (etcd's `RequestOp`). */
-export type TransactionOperation<C = Comparison> =
+export type TransactionOperation<C = Comparison, R = PastRead> =
   | TransactionPut
   | { readonly type: "delete"; readonly range: KeySpan; readonly returnsPrevious: boolean }
-  | {
-      readonly type: "range";
-      readonly range: KeySpan;
-      /** At least 1. null: all keys. */
-      readonly limit: number | null;
-      readonly keysOnly: boolean;
-    }
-  | ({ readonly type: "transaction" } & Transaction<C>)
+  | ({ readonly type: "range" } & R)
+  | ({ readonly type: "transaction" } & Transaction<C, R>)
   /** Fails the transaction if its branch runs. Replaces a put that the proposer doesn't allow. */
   | { readonly type: "reject"; readonly code: CommandFailure };
 
-/** Limits on everything that a transaction compares, deletes and returns. */
-export interface TransactionLimits {
+/** Limits on the ranges of a command. They're in the log so that all members use the same. */
+export interface RangeLimits {
+  /** Keys that are compared or deleted. */
   readonly keysMax: number;
-  /** Of keys and encrypted values. */
+  /** Size of the deletions (apply/range-budget.ts). */
   readonly bytesMax: number;
 }
 
@@ -245,17 +251,16 @@ export type RetryableCommand = Extract<
 export type Command =
   | (PutOperation & { readonly condition: Condition })
   | (DeleteOperation & { readonly condition: Condition })
-  /** Deletes [start, end); an empty end means to the last key. Rejected whole above `keysMax`. */
-  | {
+  /** Deletes [start, end); an empty end means to the last key. Rejected whole above its limits. */
+  | ({
       readonly type: "deleteRange";
       readonly start: Uint8Array;
       readonly end: Uint8Array;
-      readonly keysMax: number;
-    }
+    } & RangeLimits)
   /** All or nothing, in one revision. Rejected if it names a key twice. */
   | { readonly type: "batch"; readonly operations: readonly (PutOperation | DeleteOperation)[] }
-  /** All or nothing, in one revision. Reads in it are only checked against the limits. */
-  | ({ readonly type: "transaction" } & Transaction & TransactionLimits)
+  /** All or nothing, in one revision. */
+  | ({ readonly type: "transaction" } & Transaction & RangeLimits)
   /**
    * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.
    * Inside `idempotent`, it keeps later copies of the request from taking effect.

@@ -120,7 +120,7 @@ test("on a disk that fills up puts are rejected first, then deletes, never a com
     [{ type: "batch", operations: [remove, put] }, 100],
     [{ type: "batch", operations: [remove] }, 25],
     [{ ...remove, condition }, 25],
-    [{ type: "deleteRange", start: key, end: key, keysMax: 1 }, 25],
+    [{ type: "deleteRange", start: key, end: key, keysMax: 1, bytesMax: 2 ** 24 }, 25],
     [{ type: "compact", revision: toRevision(1) }, 0],
   ];
   for (const [command, bytes] of commands) assert.equal(freeBytesFor(command, 100), bytes);

@@ -233,6 +233,9 @@ export class GuardedReplica implements ReplicaService {
   lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
     return this.#replica.lease(ask, deadlineMs);
   }
+  touchHistory(revision: number): void {
+    this.#replica.touchHistory(revision);
+  }
   stalenessMs(): number | null {
     return this.#replica.stalenessMs();
   }

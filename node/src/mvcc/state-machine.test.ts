@@ -81,9 +81,9 @@ test("commands of one call see each other's effects, also over a range", () => {
   const commands: Command[] = [
     put("a", "1"),
     put("b", "1"),
-    { type: "deleteRange", start: bytes("a"), end: bytes("b"), keysMax: 1 },
+    { type: "deleteRange", start: bytes("a"), end: bytes("b"), keysMax: 1, bytesMax: 2 ** 24 },
     { ...put("a", "2"), condition: { type: "absent" } } as Command,
-    { type: "deleteRange", start: bytes("a"), end: bytes(""), keysMax: 1 },
+    { type: "deleteRange", start: bytes("a"), end: bytes(""), keysMax: 1, bytesMax: 2 ** 24 },
     remove("a"),
     remove("a"),
   ];

@@ -88,6 +88,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   packedHistoryBytes: 16 * 1024,
   packedChangesMax: 128,
   rangeRowsMax: 256,
+  historyAheadBytes: 1024 * 1024,
   prefetchKeysMax: 4096,
   valuesPerStep: 1024,
   snapshotPayloadBytes: PAYLOAD_BYTES_MAX,

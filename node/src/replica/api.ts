@@ -167,6 +167,11 @@ export interface ReplicaService {
    */
   stalenessMs(): number | null;
   /**
+   * Reports that a request is still reading a revision. If that was compacted meanwhile, it stays in
+   * the `retained` window for another grace period, unless space is short.
+   */
+  touchHistory(revision: number): void;
+  /**
    * Has the leader change the membership (one member at a time, dissertation §4.1) or transfer its
    * leadership (§3.10). A change resolves when this node has applied it.
    *

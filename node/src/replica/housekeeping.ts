@@ -8,6 +8,9 @@ import { HashCheck, type HashCheckPorts } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
 import { CatchingUp, type TrimLimits, trimTarget } from "./snapshots/log-trimming.ts";
 
+/** Long reads can keep compacted history for this many grace periods. */
+const GRACE_PERIODS_MAX = 24;
+
 export interface HousekeepingLimits extends TrimLimits {
   readonly hashCheckMs: number;
   readonly diskStallMs: number;
@@ -77,7 +80,7 @@ export class Housekeeping {
   /** Storage keeps the history from this revision on. null before the first tick. */
   #retainedRevision: number | null = null;
   /** A compaction in its grace period. */
-  #compaction: { readonly revision: number; readonly dueMs: number } | null = null;
+  #compaction: { readonly revision: number; readonly seenMs: number; dueMs: number } | null = null;
 
   constructor(limits: HousekeepingLimits, ports: HousekeepingPorts) {
     this.#limits = limits;
@@ -137,13 +140,25 @@ export class Housekeeping {
     });
   }
 
+  /** Restarts the grace period of a compacted revision that a request is still reading. */
+  touchHistory(revision: number): void {
+    if (this.#compaction === null || revision >= this.#compaction.revision) return;
+    const { historyGraceMs } = this.#limits;
+    const latestMs = this.#compaction.seenMs + GRACE_PERIODS_MAX * historyGraceMs;
+    this.#compaction.dueMs = Math.min(latestMs, this.#ports.monotonicMs() + historyGraceMs);
+  }
+
   /** Lets storage remove compacted history, after a grace period unless space is short. */
   #releaseHistory(): void {
     const { compactRevision } = this.#ports.state();
     if (compactRevision === this.#retainedRevision) return;
     const { storage } = this.#ports;
     const nowMs = this.#ports.monotonicMs();
-    this.#compaction ??= { revision: compactRevision, dueMs: nowMs + this.#limits.historyGraceMs };
+    this.#compaction ??= {
+      revision: compactRevision,
+      seenMs: nowMs,
+      dueMs: nowMs + this.#limits.historyGraceMs,
+    };
     const isUrgent = this.#retainedRevision === null || !this.#ports.hasSpace();
     const revision = Math.max(
       this.#retainedRevision ?? 0,

@@ -190,6 +190,10 @@ export class Replica implements ReplicaService {
     return done;
   }
 
+  touchHistory(revision: number): void {
+    this.#housekeeping.touchHistory(revision);
+  }
+
   stalenessMs(): number | null {
     return this.#reads.ageMs(this.#setup.runtime.monotonicMs());
   }

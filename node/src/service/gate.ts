@@ -34,10 +34,9 @@ import type {
   Permission,
   RulesFilter,
 } from "./authorization.ts";
-import { rejectionOf } from "./kv/writes.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
-import type { Consistency, ReplicaPort } from "./replica/port.ts";
+import type { ReplicaPort } from "./replica/port.ts";
 
 /** What identifies the attempts of one request. */
 export interface IdempotentRequest {
@@ -255,19 +254,12 @@ export class Gate {
   }
 
   /**
-   * Like `positionFor`, for a read that matches no key but must meet a consistency.
-   * @throws ApiError REVISION_COMPACTED, REVISION_IN_FUTURE, or as `ReplicaPort.catchUp`
+   * Returns a read-only port for a request whose ranges can hold no key. It reveals only revisions.
+   * @throws ApiError UNAUTHENTICATED, or as `requireServing`
    */
-  async positionAt(caller: Caller, { revision, stale }: Consistency): Promise<Position> {
-    this.positionFor(caller);
-    const replica = this.#readPort();
-    await replica.catchUp({ revision: stale && revision, stale }, caller.deadlineMs);
-    const state = await replica.summary();
-    if (revision !== null && (revision > state.revision || revision < state.compactRevision)) {
-      const code = revision > state.revision ? "REVISION_IN_FUTURE" : "REVISION_COMPACTED";
-      throw rejectionOf(code, state.revision);
-    }
-    return this.positionFor(caller);
+  authorizeNoKeys({ identity }: Caller): ReplicaPort {
+    if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
+    return this.#readPort();
   }
 
   /**

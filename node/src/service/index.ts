@@ -22,16 +22,18 @@ export type {
 export type { Caller, Position } from "./gate.ts";
 export {
   type GetResult,
-  type KeyOfRange,
   keyToJson,
   type RangePage,
-  type StoredKey,
 } from "./kv/keys.ts";
+export type { KeyOfRange, StoredKey } from "./kv/read-view.ts";
+export type { RangeQuery, Selection, SortOrder } from "./kv/selection.ts";
+export { rangeLimitsOf } from "./kv/sizes.ts";
 export type {
   ClientComparison,
   ClientOperation,
   ClientTransaction,
 } from "./kv/transaction-request.ts";
+export type { LazyResult, OperationResult } from "./kv/transaction-results.ts";
 export type { TransactionResult } from "./kv/transactions.ts";
 export { batchTooLarge } from "./kv/writes.ts";
 export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";

@@ -17,6 +17,7 @@ import type { Authorizer } from "./authorization.ts";
 import { Gate } from "./gate.ts";
 import { IdempotentWriter } from "./kv/idempotency.ts";
 import { Keys } from "./kv/keys.ts";
+import { createCountCache } from "./kv/read-view.ts";
 import { Transactions } from "./kv/transactions.ts";
 import { Leases } from "./lease/leases.ts";
 import { Locks } from "./lease/locks.ts";
@@ -83,7 +84,6 @@ export class Service {
     | "accessRules"
     | "positionFor"
     | "newestPositionFor"
-    | "positionAt"
   >;
   /** Admission and per-client limits. An API admits each request here after authenticating it. */
   readonly clients: Clients;
@@ -122,10 +122,10 @@ export class Service {
     const writer = new IdempotentWriter(sealer, tasks, this.quotas);
     this.leases = new Leases(gate, { writer, limits, clients: this.clients, memory: this.memory });
     const { memory, quotas } = this;
-    const { pages } = memory;
-    const shared = { sealer, writer, tasks, limits, pages, leases: this.leases };
+    const counts = createCountCache();
+    const shared = { sealer, writer, tasks, limits, memory, counts, leases: this.leases };
     this.keys = new Keys(gate, shared);
-    this.transactions = new Transactions(gate, { ...shared, quotas, memory });
+    this.transactions = new Transactions(gate, { ...shared, quotas });
     this.freshness = new Freshness(node, config);
     const { clients, freshness, keys, transactions } = this;
     this.watches = new Watches({

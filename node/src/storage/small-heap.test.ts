@@ -74,7 +74,10 @@ test("a range delete of many small keys is applied", async () => {
     })),
   }));
   const everything = { start: new Uint8Array(0), end: new Uint8Array(0) };
-  await applyAtOnce([...puts, { type: "deleteRange", ...everything, keysMax: count }]);
+  await applyAtOnce([
+    ...puts,
+    { type: "deleteRange", ...everything, keysMax: count, bytesMax: 2 ** 24 },
+  ]);
 });
 
 test("so are rejections, which name no key", async () => {

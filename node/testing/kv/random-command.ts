@@ -174,12 +174,7 @@ function drawStep(source: TransactionSource, depth: number): TransactionOperatio
   if (kind < 26) return { type: "delete", range: drawSpan(source), returnsPrevious: flag };
   if (kind === 26) return { type: "reject", code: "LEASE_NOT_FOUND" };
   if (kind < 31 && depth < 3) return { type: "transaction", ...drawBranches(source, depth + 1) };
-  return {
-    type: "range",
-    range: drawSpan(source),
-    limit: pick(draw, [null, 1, 2]),
-    keysOnly: flag,
-  };
+  return { type: "range", revision: toRevision(Math.max(0, revision + 1 - draw(8))) };
 }
 
 function drawBranches(source: TransactionSource, depth: number): Transaction {
@@ -243,7 +238,13 @@ function drawChangeOf(kind: number, draw: Draw, revision: number): Command {
   }
   if (kind < 78) {
     const [start, end] = [draw(4) === 0 ? bytes() : drawKey(draw), drawEnd(draw)];
-    return { type: "deleteRange", start, end, keysMax: draw(8) };
+    return {
+      type: "deleteRange",
+      start,
+      end,
+      keysMax: draw(8),
+      bytesMax: pick(draw, [120, 2 ** 20]),
+    };
   }
   if (kind < 83) return drawLeaseCommand(draw, revision);
   if (kind < 87) {

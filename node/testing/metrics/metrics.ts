@@ -191,6 +191,7 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
     propose: unused,
     readBarrier: unused,
     lease: unused,
+    touchHistory: () => undefined,
     stalenessMs: () => 250,
     admin: unused,
     status,

@@ -1,5 +1,5 @@
 /** Rotations of the encryption key in the model test, with values that only look encrypted. */
-import { type Command, FEATURE_VERSION, type PutOperation, rewrite } from "../../src/kv/index.ts";
+import { type Command, FEATURE_VERSION, type PutOperation, toLogged } from "../../src/kv/index.ts";
 import type { Draw } from "../kv/random-command.ts";
 import type { ReferenceState } from "./reference-state.ts";
 
@@ -33,7 +33,14 @@ export function sealChange(draw: Draw, command: Command, id: string | null): Com
       return { ...command, operations };
     }
     case "transaction":
-      return { ...command, ...rewrite(command, { comparison: (one) => one, put: seal }) };
+      return {
+        ...command,
+        ...toLogged(command, {
+          comparison: (one) => one,
+          range: (read) => ({ type: "range", ...read }),
+          put: seal,
+        }),
+      };
     case "idempotent": {
       const inner = sealChange(() => 1, command.command, id);
       return { ...command, command: inner as typeof command.command };

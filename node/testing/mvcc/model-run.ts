@@ -11,10 +11,10 @@ import {
   decodeHistoryKey,
   decodeLease,
   decodeRecordBlock,
+  deletionBytesMax,
   FEATURE_VERSION,
   keyWithLease,
   leaseAt,
-  leasedKeyBytes,
   leasedRange,
   type Revision,
   TAG_EVENT,
@@ -390,7 +390,7 @@ class ModelRun {
       const found = rows.next(1000).map((row) => keyWithLease(row.key));
       rows.close();
       this.#compare(found, keys, "keys of a lease");
-      const keyBytes = keys.reduce((sum, one) => sum + leasedKeyBytes(one), 0);
+      const keyBytes = keys.reduce((sum, one) => sum + deletionBytesMax(one), 0);
       this.#compare(decodeLease(value).keyBytes, keyBytes, "bytes of a lease");
     }
   }

@@ -135,16 +135,12 @@ export class ReferenceState {
             }
           : { type: "deleted", revision: this.revision, count: deletes };
       }
-      case "deleteRange": {
-        const keys = inRange(this.keys.keys(), command);
-        if (keys.length > command.keysMax) return this.#failed("RANGE_TOO_LARGE");
-        this.#change(keys.map((key) => ({ type: "delete", key: bytes(key) })));
-        return { type: "deleted", revision: this.revision, count: keys.length };
-      }
+      case "deleteRange":
+        return this.#deleteRange(command);
       case "batch":
         return this.#batch(command.operations);
       case "transaction": {
-        const decided = decideTransaction(this.keys, command);
+        const decided = decideTransaction(this, command);
         if (typeof decided === "string") return this.#failed(decided);
         const result = this.#batch(decided.changes);
         if (result.type === "failed") return result;
@@ -187,6 +183,14 @@ export class ReferenceState {
         this.#changeKeys(command, entry.index);
         return { type: "settings", revision: this.revision };
     }
+  }
+
+  #deleteRange(command: Extract<Command, { type: "deleteRange" }>): CommandResult {
+    const success = [{ type: "delete", range: command, returnsPrevious: false }] as const;
+    const decided = decideTransaction(this, { ...command, comparisons: [], success, failure: [] });
+    if (typeof decided === "string") return this.#failed(decided);
+    this.#change(decided.changes);
+    return { type: "deleted", revision: this.revision, count: decided.changes.length };
   }
 
   #once(

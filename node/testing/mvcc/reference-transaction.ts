@@ -1,15 +1,17 @@
 /** What a transaction changes, decided as plainly as possible and without the product's code. */
 import type {
-  Command,
   CommandFailure,
   Comparison,
   DeleteOperation,
   KeySpan,
   KvRecord,
+  MetadataComparison,
   PutOperation,
+  RangeLimits,
   Transaction,
   TransactionOperation,
 } from "../../src/kv/index.ts";
+import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/index.ts";
 
 type Change = PutOperation | DeleteOperation;
 
@@ -23,15 +25,37 @@ function contains({ start, end }: KeySpan, key: string): boolean {
     : key >= textOf(start) && (end.length === 0 || key < textOf(end));
 }
 
+/** What a command is charged for deleting a key. */
+function deletionCost(key: string, { lease, value }: KvRecord): number {
+  const rows = 2 + (lease === 0n ? 0 : 1) + (value.length > ATTACHED_VALUE_BYTES_MAX ? 1 : 0);
+  return rows * (key.length + 24);
+}
+
+interface State {
+  /** The current records, by their keys in Latin-1. */
+  readonly keys: ReadonlyMap<string, KvRecord>;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+function holds({ target, operator, operand }: MetadataComparison, record?: KvRecord): boolean {
+  const left = BigInt.asIntN(64, BigInt(record?.[target] ?? 0));
+  const right = BigInt.asIntN(64, BigInt(operand));
+  return { "=": left === right, "!=": left !== right, "<": left < right, ">": left > right }[
+    operator
+  ];
+}
+
 class Decision {
   readonly changes = new Map<string, Change>();
   /** The first one counts. What is decided after it is dropped. */
   failure: CommandFailure | null = null;
-  readonly #keys: ReadonlyMap<string, KvRecord>;
+  readonly #state: State;
   readonly #left: { keysMax: number; bytesMax: number };
+  readonly #deleted: KeySpan[] = [];
 
-  constructor(keys: ReadonlyMap<string, KvRecord>, left: { keysMax: number; bytesMax: number }) {
-    this.#keys = keys;
+  constructor(state: State, left: { keysMax: number; bytesMax: number }) {
+    this.#state = state;
     this.#left = left;
   }
 
@@ -42,98 +66,68 @@ class Decision {
   }
 
   #holds(comparison: Comparison): boolean {
-    const records = this.#read(comparison.range, false).map(([, record]) => record);
-    if (comparison.target === "value") {
-      const latest = Math.max(0, ...records.map(({ modRevision }) => modRevision));
-      const isChanged = records.length !== comparison.keys || latest > comparison.revision;
-      if (isChanged) this.failure ??= "CONFLICT";
-      return comparison.holds;
-    }
-    const right = BigInt(comparison.operand);
-    const fields = records.length === 0 ? [0] : records.map((one) => one[comparison.target]);
-    return fields.map(BigInt).every((left) => {
-      const results = {
-        "=": left === right,
-        "!=": left !== right,
-        "<": left < right,
-        ">": left > right,
-      };
-      return results[comparison.operator];
+    const records = this.#read(comparison.range).map(([, record]) => record);
+    const allPass = records.every((record) => {
+      this.#charge(1, 0);
+      if (comparison.target === "value") return record.modRevision <= comparison.revision;
+      return holds(comparison, record);
     });
+    if (comparison.target !== "value") return records.length > 0 ? allPass : holds(comparison);
+    if (!allPass || records.length !== comparison.keys) this.failure ??= "CONFLICT";
+    return comparison.holds;
   }
 
   #operate(operation: TransactionOperation): void {
     if (operation.type === "transaction") this.run(operation);
     else if (operation.type === "reject") this.failure ??= operation.code;
     else if (operation.type === "put") this.#put(operation);
-    else if (operation.type === "range") this.#range(operation);
-    else {
-      const puts = this.#changesIn(operation.range).filter(({ type }) => type === "put");
-      if (puts.length > 0) this.failure ??= "DUPLICATE_KEY";
-      for (const [key] of this.#read(operation.range, operation.returnsPrevious)) {
-        const change = {
-          type: "delete",
-          key: Uint8Array.from(Buffer.from(key, "latin1")),
-        } as const;
-        this.changes.set(key, change);
-      }
-    }
+    else if (operation.type === "delete") this.#delete(operation.range);
+    else if (operation.revision > this.#state.revision) this.failure ??= "REVISION_IN_FUTURE";
+    else if (operation.revision < this.#state.compactRevision)
+      this.failure ??= "REVISION_COMPACTED";
   }
 
   #put(put: Extract<TransactionOperation, { type: "put" }>): void {
     const key = textOf(put.key);
-    const previous = this.#keys.get(key);
-    const needsValue = put.returnsPrevious || put.keepsValue === true;
-    if (needsValue || put.mustExist) {
-      this.#read({ start: put.key, end: null }, needsValue);
-      this.#known.add(key);
-    }
+    const previous = this.#state.keys.get(key);
     if (!previous && (put.mustExist || put.keepsValue)) this.failure ??= "KEY_NOT_FOUND";
-    if (this.changes.has(key)) this.failure ??= "DUPLICATE_KEY";
+    const isDeleted = this.#deleted.some((range) => contains(range, key));
+    if (isDeleted || this.changes.has(key)) this.failure ??= "DUPLICATE_KEY";
     const isKept = put.keepsValue && previous && previous.modRevision !== put.valueRevision;
+    if (isKept) this.#charge(0, previous.value.length);
     this.changes.set(key, isKept ? { ...put, value: previous.value } : put);
-    this.#shownBytes.set(key, (put.keepsValue && previous ? previous : put).value.length);
   }
 
-  /** Keys whose previous record has been counted. */
-  readonly #known = new Set<string>();
-  /** Of each put, the size of the value that a later read returns. */
-  readonly #shownBytes = new Map<string, number>();
-
-  #range({ range, limit, keysOnly }: Extract<TransactionOperation, { type: "range" }>): void {
-    const own = this.#changesIn(range);
-    this.#read(range, !keysOnly, limit === null ? undefined : limit + own.length);
-    for (const { key } of own.filter(({ type }) => type === "put")) {
-      if (!this.#known.has(textOf(key))) this.#read({ start: key, end: null }, false);
-      this.#known.add(textOf(key));
-      this.#count(key.length + (keysOnly ? 0 : (this.#shownBytes.get(textOf(key)) ?? 0)));
+  #delete(range: KeySpan): void {
+    const hasPut = [...this.changes].some(
+      ([key, { type }]) => type === "put" && contains(range, key),
+    );
+    if (hasPut) this.failure ??= "DUPLICATE_KEY";
+    this.#deleted.push(range);
+    for (const [key, record] of this.#read(range)) {
+      if (this.changes.has(key)) continue;
+      this.#charge(1, deletionCost(key, record));
+      this.changes.set(key, { type: "delete", key: Uint8Array.from(Buffer.from(key, "latin1")) });
     }
   }
 
-  #changesIn(range: KeySpan): readonly Change[] {
-    return [...this.changes].flatMap(([key, change]) => (contains(range, key) ? change : []));
+  #read(range: KeySpan): readonly [string, KvRecord][] {
+    const all = [...this.#state.keys].filter(([key]) => contains(range, key));
+    return all.toSorted(([one], [other]) => (one < other ? -1 : 1));
   }
 
-  #read(range: KeySpan, hasValues: boolean, limit?: number): readonly [string, KvRecord][] {
-    const all = [...this.#keys].filter(([key]) => contains(range, key));
-    const rows = all.toSorted(([one], [other]) => (one < other ? -1 : 1)).slice(0, limit);
-    for (const [key, { value }] of rows) this.#count(key.length + (hasValues ? value.length : 0));
-    return rows;
-  }
-
-  #count(bytes: number): void {
-    this.#left.keysMax -= 1;
+  #charge(keys: number, bytes: number): void {
+    this.#left.keysMax -= keys;
     this.#left.bytesMax -= bytes;
     if (this.#left.keysMax < 0 || this.#left.bytesMax < 0) this.failure ??= "RANGE_TOO_LARGE";
   }
 }
 
-/** @param keys the current records, by their keys in Latin-1 */
 export function decideTransaction(
-  keys: ReadonlyMap<string, KvRecord>,
-  command: Extract<Command, { readonly type: "transaction" }>,
+  state: State,
+  command: Transaction & RangeLimits,
 ): CommandFailure | { readonly succeeded: boolean; readonly changes: readonly Change[] } {
-  const decision = new Decision(keys, { keysMax: command.keysMax, bytesMax: command.bytesMax });
+  const decision = new Decision(state, { keysMax: command.keysMax, bytesMax: command.bytesMax });
   const succeeded = decision.run(command);
   return decision.failure ?? { succeeded, changes: [...decision.changes.values()] };
 }

@@ -105,6 +105,8 @@ export class MemoryReplica implements ReplicaService {
     return this.reader.lease(lease)?.ttlMs ?? 0;
   }
 
+  touchHistory(): void {}
+
   stalenessMs(): number | null {
     return this.staleness;
   }

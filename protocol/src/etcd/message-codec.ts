@@ -5,8 +5,8 @@
  */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** Transactions can contain transactions. Deeper ones would end in a stack overflow. */
-const DEPTH_MAX = 100;
+/** Bounds the stack. etcd nests transactions 129 deep, with two messages for each level. */
+const DEPTH_MAX = 264;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 

@@ -115,7 +115,7 @@ function forgeries(way: Way, term: number): readonly Uint8Array[] {
   const nothing = new Uint8Array(0);
   const data = encodeCommand(
     { origin: 7, sequence: 0, timestampMs: 0 },
-    { type: "deleteRange", start: nothing, end: nothing, keysMax: 1_000 },
+    { type: "deleteRange", start: nothing, end: nothing, keysMax: 1_000, bytesMax: 2 ** 24 },
   );
   const proposals = [{ sequence: 0, expiresAtMs: Number.MAX_SAFE_INTEGER, data }];
   const response = { from, to, term: ATTACK_TERM, readSequence: 0 };

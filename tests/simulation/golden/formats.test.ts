@@ -76,12 +76,7 @@ const transaction: Command = {
     { ...putKey, lease: 7n, mustExist: true },
     { ...putKey, lease: "kept", keepsValue: true, valueRevision: toRevision(2 ** 40) },
     { type: "delete", range: one(KEY), returnsPrevious: true },
-    {
-      type: "range",
-      range: { start: KEY, end: new Uint8Array(0) },
-      limit: 2 ** 40,
-      keysOnly: true,
-    },
+    { type: "range", revision: toRevision(2 ** 40) },
     { type: "reject", code: "KEY_NOT_FOUND" },
   ],
 };
@@ -99,7 +94,7 @@ const commands: readonly Command[] = [
   { type: "delete", key: KEY, condition: { type: "exists" } },
   { type: "batch", operations: [put("a", 1), { type: "delete", key: LARGE }] },
   transaction,
-  { type: "deleteRange", start: KEY, end: new Uint8Array(0), keysMax: 9 },
+  { type: "deleteRange", start: KEY, end: new Uint8Array(0), keysMax: 9, bytesMax: 2 ** 24 },
   { type: "compact", revision: toRevision(3) },
   { type: "verifyHash", index: 1024, hash: 5 },
   {

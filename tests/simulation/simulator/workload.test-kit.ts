@@ -378,7 +378,13 @@ export class Workload {
     ) as [Uint8Array, Uint8Array];
     const isOpen = random.chance(0.1);
     const keysMax = random.pick([1, 5, 1000]);
-    return { type: "deleteRange", start, end: isOpen ? new Uint8Array(0) : end, keysMax };
+    return {
+      type: "deleteRange",
+      start,
+      end: isOpen ? new Uint8Array(0) : end,
+      keysMax,
+      bytesMax: 2 ** 24,
+    };
   }
 
   #scanRequest(floor: number): ScanRequest {

@@ -54,7 +54,8 @@ test("until the first change, a transaction's responses have the previous revisi
   assert.equal(header?.revision, old + 1n);
   const revisionsOf = (responses: TxnResponse["responses"]) =>
     responses.map(({ response }) => (response?.value.header?.revision ?? 0n) - old);
-  assert.deepEqual(revisionsOf(responses), [0n, 0n, 1n, 1n, 1n]);
+  // As in etcd, the header of a nested transaction is empty.
+  assert.deepEqual(revisionsOf(responses), [0n, 0n, -old, 1n, 1n]);
   const within = responses[2]?.response;
   assert.ok(within?.$case === "responseTxn");
   assert.deepEqual(revisionsOf(within.value.responses), [0n, 1n, 1n]);
@@ -106,14 +107,33 @@ test("a transaction needs only the leases of the branch that is executed", async
   );
 });
 
-test("an earlier revision isn't mistaken for the present one in any branch", async () => {
+test("a read of an earlier revision sees no later write, and a bad one changes nothing", async () => {
   await using etcd = await makeEtcd();
-  const { header } = await transact(etcd, { success: [put("a", "1")] });
-  const failure = [read("a", { revision: header?.revision ?? 0n })];
-  await assert.rejects(
-    transact(etcd, { compare: [changedAt("a", 0n)], failure }),
-    /^Error: 12: .* only if it does nothing else$/,
+  const revision = (await transact(etcd, { success: [put("a", "1")] })).header?.revision ?? 0n;
+  await transact(etcd, { success: [put("a", "2")] });
+  const success = [put("a", "3"), read("a", { revision }), read("a")];
+  const values = (await transact(etcd, { success })).responses.flatMap(({ response }) =>
+    response?.$case === "responseRange" ? response.value.kvs.map(({ value }) => value) : [],
   );
+  assert.equal(Buffer.concat(values).toString(), "13");
+  const future = [put("a", "4"), read("a", { revision: revision + 3n })];
+  await assert.rejects(transact(etcd, { success: future }), /future revision/);
+  await transact(etcd, { failure: future });
+  assert.deepEqual(await readAll(etcd), ["a=3, lease 0"]);
+});
+
+test("transactions nest as deeply as in etcd", async () => {
+  await using etcd = await makeEtcd();
+  const nest = (levels: number): TxnRequest => ({
+    compare: [changedAt("a", 0n)],
+    success: [
+      levels === 1 ? put("a", "1") : { request: { $case: "requestTxn", value: nest(levels - 1) } },
+    ],
+    failure: [read("a")],
+  });
+  await assert.rejects(transact(etcd, nest(130)), /too many operations/);
+  await transact(etcd, nest(128));
+  assert.deepEqual(await readAll(etcd), ["a=1, lease 0"]);
 });
 
 test("only serializable reads go without the leader, also for an empty range", async () => {

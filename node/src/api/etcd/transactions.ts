@@ -6,37 +6,41 @@ import {
   type Compare,
   DeleteRangeRequest,
   DeleteRangeResponse,
+  type KeyValue,
   PutRequest,
   PutResponse,
   type RequestOp,
   type ResponseHeader,
-  type ResponseOp,
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
   TxnRequest,
   TxnResponse,
 } from "@kvcluster/protocol/etcd";
-import type { OperationResult } from "../../kv/index.ts";
 import {
-  ApiError,
   type ClientComparison,
   type ClientOperation,
   type ClientTransaction,
-  type KeyOfRange,
+  type LazyResult,
+  rangeLimitsOf,
+  type Selection,
+  type StaleLimit,
   type TransactionResult,
 } from "../../service/index.ts";
 import {
   type Call,
   callerOf,
+  type Encoded,
+  embed,
   etcdError,
   etcdErrors,
   GrpcError,
+  LargeResponse,
   type Method,
   statusCodes,
   unary,
 } from "../rpc/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
-import { arrangeLazily, checkOrder, respondToRange, skipsValues } from "./ranges.ts";
+import { encodeRange, toQuery } from "./ranges.ts";
 
 const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
   [Result.EQUAL]: "=",
@@ -84,30 +88,18 @@ function leaseOf({ lease, ignoreLease }: PutRequest): { readonly lease?: bigint 
   return lease === 0n ? {} : { lease: fromInt64(lease) };
 }
 
-const blank: ClientTransaction = { comparisons: [], success: [], failure: [] };
-/** Stands for the operation on an empty range, which the service calls a mistake. */
-const nothing: ClientOperation = { type: "transaction", ...blank };
-
 function toOperation({ request }: RequestOp): ClientOperation {
   switch (request?.$case) {
     case "requestPut":
       return toPut(request.value);
     case "requestDeleteRange": {
       const { key, rangeEnd, prevKv } = request.value;
-      const range = toRange(key, rangeEnd);
-      return isEmpty(range) ? nothing : { type: "delete", range, returnsPrevious: prevKv };
+      return { type: "delete", range: toRange(key, rangeEnd), returnsPrevious: prevKv };
     }
     case "requestRange": {
-      const { key, rangeEnd, revision } = request.value;
-      checkOrder(request.value);
-      if (revision > 0n) {
-        const why = "reads earlier revisions only if it does nothing else";
-        throw new GrpcError(statusCodes.unimplemented, `kvcluster: a transaction ${why}`);
-      }
-      // All of them: the response has their number, and may have another order.
-      const range = toRange(key, rangeEnd);
-      if (isEmpty(range)) return nothing;
-      return { type: "range", range, limit: null, keysOnly: skipsValues(request.value) };
+      const { revision } = request.value;
+      const read = { type: "range", ...toQuery(request.value) } as const;
+      return revision > 0n ? { ...read, revision: fromRevision(revision) } : read;
     }
     case "requestTxn":
       return { type: "transaction", ...toTransaction(request.value) };
@@ -124,12 +116,8 @@ function toTransaction({ compare, success, failure }: TxnRequest): ClientTransac
   };
 }
 
-function toPrevious(key: KeyOfRange | null) {
-  return key === null ? undefined : toKeyValue(key);
-}
-
 /** Whether an operation has changed the store. */
-function hasChanged(result: OperationResult<KeyOfRange>): boolean {
+function hasChanged(result: LazyResult): boolean {
   switch (result.type) {
     case "put":
       return true;
@@ -142,102 +130,69 @@ function hasChanged(result: OperationResult<KeyOfRange>): boolean {
   }
 }
 
-/** Clients read the revision from each response: until the first change, it's the one before. */
-interface Headers {
-  readonly before: ResponseHeader;
-  readonly after: ResponseHeader;
-}
+/** Field numbers of `ResponseOp`, and of `TxnResponse.responses`. */
+const FIELDS = { range: 1, put: 2, delete: 3, transaction: 4, responses: 3 } as const;
 
-function toResponse(
-  { request }: RequestOp,
-  result: OperationResult<KeyOfRange>,
-  headers: Headers,
-): ResponseOp {
-  const header = headers.after;
-  switch (result.type) {
-    case "put": {
-      const value = { header, prevKv: toPrevious(result.previous) };
-      return { response: { $case: "responsePut", value } };
-    }
-    case "delete": {
-      const prevKvs = result.previous.map((key) => toKeyValue(key));
-      const value = { header, deleted: BigInt(result.deleted), prevKvs };
-      return { response: { $case: "responseDeleteRange", value } };
-    }
-    case "range": {
-      if (request?.$case !== "requestRange")
-        throw new Error("the result of a range doesn't match its request");
-      const value = { header, ...arrangeLazily(result.keys, request.value) };
-      return { response: { $case: "responseRange", value } };
-    }
-    case "transaction": {
-      if (request?.$case === "requestTxn") {
-        const value = toTxnResponse(request.value, result, headers);
-        return { response: { $case: "responseTxn", value } };
+/** Encodes the results of one transaction, in order. */
+class ResultEncoder {
+  readonly #response: LargeResponse;
+  readonly #revision: number;
+  /** The first change is yet to come. Until then, operations report the previous revision. */
+  #isBeforeChange: boolean;
+
+  constructor(response: LargeResponse, { revision, results }: TransactionResult<LazyResult>) {
+    this.#response = response;
+    this.#revision = revision;
+    this.#isBeforeChange = results.some(hasChanged);
+  }
+
+  /** Encodes the response message of an operation. */
+  async encode(result: LazyResult, header: ResponseHeader): Promise<Encoded> {
+    switch (result.type) {
+      case "range":
+        return await encodeRange(result.keys, this.#response, () => header);
+      case "put": {
+        const previous = await this.#list(result.previous, ([prevKv]) =>
+          PutResponse.encode({ header: undefined, prevKv }),
+        );
+        return [PutResponse.encode({ header, prevKv: undefined }), ...previous];
       }
-      // Of an empty range.
-      return request?.$case === "requestRange"
-        ? toResponse({ request }, { type: "range", keys: [], more: false }, headers)
-        : toResponse({ request }, { type: "delete", deleted: 0, previous: [] }, headers);
+      case "delete": {
+        const previous = await this.#list(result.previous, (prevKvs) =>
+          DeleteRangeResponse.encode({ header: undefined, deleted: 0n, prevKvs }),
+        );
+        const deleted = BigInt(result.deleted);
+        return [DeleteRangeResponse.encode({ header, deleted, prevKvs: [] }), ...previous];
+      }
+      case "transaction": {
+        const { succeeded, results } = result;
+        const fields: Encoded[] = [[TxnResponse.encode({ header, succeeded, responses: [] })]];
+        for (const one of results) {
+          const message = await this.encode(one, this.#innerHeader(one));
+          fields.push(embed(FIELDS.responses, embed(FIELDS[one.type], message)));
+        }
+        return fields.flat();
+      }
     }
   }
-}
 
-function toTxnResponse(
-  { success, failure }: TxnRequest,
-  { succeeded, results }: Omit<TransactionResult, "revision">,
-  { before, after }: Headers,
-): TxnResponse {
-  const branch = succeeded ? success : failure;
-  let header = before;
-  const responses = results.map((result, at) => {
-    const headers = { before: header, after: hasChanged(result) ? after : header };
-    header = headers.after;
-    return toResponse(branch[at] ?? missing(), result, headers);
-  });
-  return { header, succeeded, responses };
-}
-
-function missing(): never {
-  throw new Error("a transaction has more results than operations");
-}
-
-/** A transaction that names no key has nothing to do, and etcd lets it succeed. */
-function isBlank({ comparisons, success, failure }: ClientTransaction): boolean {
-  return (
-    comparisons.length === 0 &&
-    [...success, ...failure].every((one) => one.type === "transaction" && isBlank(one))
-  );
-}
-
-function blankResult(one: ClientOperation): OperationResult<KeyOfRange> {
-  return {
-    type: "transaction",
-    succeeded: true,
-    results: one.type === "transaction" ? one.success.map(blankResult) : [],
-  };
-}
-
-/**
- * Reads of earlier revisions, which clients send together. Mixed with anything else, they would
- * need a view of two revisions.
- */
-async function readPast({ compare, success }: TxnRequest, call: Call): Promise<TxnResponse | null> {
-  const ranges = success.flatMap(({ request }) =>
-    request?.$case === "requestRange" && request.value.revision > 0n ? request.value : [],
-  );
-  if (ranges.length === 0 || compare.length > 0 || ranges.length < success.length) return null;
-  const { batchOperationsMax } = call.limits;
-  if (ranges.length > batchOperationsMax) {
-    throw new ApiError("BATCH_TOO_LARGE", `more than ${batchOperationsMax} reads`);
+  /** As in etcd, it has only the revision, and that of a nested transaction is empty. */
+  #innerHeader(result: LazyResult): ResponseHeader {
+    const isNested = result.type === "transaction";
+    if (!isNested && hasChanged(result)) this.#isBeforeChange = false;
+    const revision = isNested ? 0 : this.#revision - Number(this.#isBeforeChange);
+    return { clusterId: 0n, memberId: 0n, revision: BigInt(revision), raftTerm: 0n };
   }
-  const responses: ResponseOp[] = [];
-  for (const range of ranges) {
-    const value = await respondToRange(range, call);
-    responses.push({ response: { $case: "responseRange", value } });
+
+  #list(
+    selection: Selection | null,
+    encode: (kvs: readonly KeyValue[]) => Uint8Array,
+  ): Promise<Encoded> | Encoded {
+    if (selection === null) return [];
+    return this.#response.list(() =>
+      selection.read((keys) => encode(keys.map((key) => toKeyValue(key)))),
+    );
   }
-  const header = toHeader(call.service.gate.positionFor(callerOf(call)));
-  return { header, succeeded: true, responses };
 }
 
 /** As etcd's IsTxnSerializable, except that comparisons alone are linearizable. */
@@ -247,68 +202,62 @@ function isSerializable({ success, failure }: TxnRequest): boolean {
   return success.length + failure.length > 0 && [...success, ...failure].every(isStaleRead);
 }
 
-async function transact(request: TxnRequest, call: Call): Promise<TxnResponse> {
-  const past = await readPast(request, call);
-  if (past !== null) return past;
+/** Runs one operation as a transaction, and encodes its own response message. */
+function run(
+  operation: ClientOperation,
+  call: Call,
+  stale: StaleLimit | null = null,
+): Promise<LargeResponse> {
   const caller = callerOf(call);
   const position = call.service.gate.positionFor(caller);
-  const transaction = toTransaction(request);
-  const stale = isSerializable(request) ? { maxAgeMs: null } : null;
-  if (isBlank(transaction)) {
-    const results = transaction.success.map(blankResult);
-    const header = toHeader(await call.service.gate.positionAt(caller, { revision: null, stale }));
-    return toTxnResponse(request, { succeeded: true, results }, { before: header, after: header });
-  }
-  return await call.service.transactions.run(caller, { ...transaction, stale }, async (result) => {
-    const { revision, results } = result;
-    const after = toHeader({ ...position, revision });
-    const before = results.some(hasChanged)
-      ? toHeader({ ...position, revision: revision - 1 })
-      : after;
-    return toTxnResponse(request, result, { before, after });
+  const isWhole = operation.type === "transaction";
+  const transaction = isWhole ? operation : { comparisons: [], success: [operation], failure: [] };
+  return call.service.transactions.runLazily(caller, { ...transaction, stale }, async (whole) => {
+    const result = isWhole ? { type: operation.type, ...whole } : whole.results[0];
+    if (result === undefined) throw new Error("an operation has no result");
+    const header = toHeader({ ...position, revision: whole.revision });
+    const response = new LargeResponse(call);
+    try {
+      return response.finish(await new ResultEncoder(response, whole).encode(result, header));
+    } catch (error) {
+      response.discard();
+      throw error;
+    }
   });
+}
+
+function transact(request: TxnRequest, call: Call): Promise<LargeResponse> {
+  const stale = isSerializable(request) ? { maxAgeMs: null } : null;
+  return run({ type: "transaction", ...toTransaction(request) }, call, stale);
 }
 
 const always = { type: "none" } as const;
 
-async function put(request: PutRequest, call: Call): Promise<PutResponse> {
+async function put(request: PutRequest, call: Call): Promise<PutResponse | LargeResponse> {
+  const { returnsPrevious, ...operation } = toPut(request);
+  if (returnsPrevious || operation.mustExist) return await run(toPut(request), call);
   const caller = callerOf(call);
   const position = call.service.gate.positionFor(caller);
-  const { returnsPrevious, ...operation } = toPut(request);
-  if (!(returnsPrevious || operation.mustExist)) {
-    const write = { ...operation, condition: always };
-    const { revision } = await call.service.keys.write(caller, write);
-    return { header: toHeader({ ...position, revision }), prevKv: undefined };
-  }
-  const success = [{ request: { $case: "requestPut", value: request } }] as const;
-  const reply = await transact({ compare: [], success, failure: [] }, call);
-  const response = reply.responses[0]?.response;
-  if (response?.$case === "responsePut") return response.value;
-  throw new Error("a put came to another response");
+  const { revision } = await call.service.keys.write(caller, { ...operation, condition: always });
+  return { header: toHeader({ ...position, revision }), prevKv: undefined };
 }
 
-async function deleteRange(request: DeleteRangeRequest, call: Call): Promise<DeleteRangeResponse> {
-  const range = toRange(request.key, request.rangeEnd);
+async function deleteRange(
+  { key, rangeEnd, prevKv }: DeleteRangeRequest,
+  call: Call,
+): Promise<DeleteRangeResponse | LargeResponse> {
+  const range = toRange(key, rangeEnd);
+  if (prevKv || isEmpty(range)) {
+    return await run({ type: "delete", range, returnsPrevious: prevKv }, call);
+  }
+  const { gate, keys } = call.service;
   const caller = callerOf(call);
-  const position = call.service.gate.positionFor(caller);
-  if (isEmpty(range)) {
-    const header = toHeader(await call.service.gate.newestPositionFor(caller));
-    return { header, deleted: 0n, prevKvs: [] };
-  }
-  if (!request.prevKv) {
-    const { start, end } = range;
-    const keysMax = call.limits.rangeDeleteKeysMax;
-    const { revision, count } =
-      end === null
-        ? await call.service.keys.write(caller, { type: "delete", key: start, condition: always })
-        : await call.service.keys.write(caller, { type: "deleteRange", start, end, keysMax });
-    return { header: toHeader({ ...position, revision }), deleted: BigInt(count), prevKvs: [] };
-  }
-  const success = [{ request: { $case: "requestDeleteRange", value: request } }] as const;
-  const reply = await transact({ compare: [], success, failure: [] }, call);
-  const response = reply.responses[0]?.response;
-  if (response?.$case === "responseDeleteRange") return response.value;
-  throw new Error("a deletion came to another response");
+  const position = gate.positionFor(caller);
+  const { start, end } = range;
+  const { revision, count } = await (end === null
+    ? keys.write(caller, { type: "delete", key, condition: always })
+    : keys.write(caller, { type: "deleteRange", start, end, ...rangeLimitsOf(call.limits) }));
+  return { header: toHeader({ ...position, revision }), deleted: BigInt(count), prevKvs: [] };
 }
 
 async function compact({ revision }: CompactionRequest, call: Call): Promise<CompactionResponse> {

@@ -3,6 +3,7 @@
  * composition root hands a table of methods to a transport, so neither imports the other.
  */
 
+export { type Encoded, embed, LargeResponse } from "./large-response.ts";
 export type { Call, Client, Messages, Meter, Method, Methods } from "./method.ts";
 export { callerOf, ETCD_VERSION, streaming, unary } from "./method.ts";
 export {

@@ -106,11 +106,11 @@ export function callerOf(call: Call): Caller {
 }
 
 /** Responses up to this size are bounded by the number of calls alone. */
-const SMALL_BYTES = 8_192;
+export const SMALL_RESPONSE_BYTES = 8_192;
 
 /** Until its client has read it. @throws ApiError if the memory budget is exhausted */
 function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
-  if (length <= SMALL_BYTES) return;
+  if (length <= SMALL_RESPONSE_BYTES) return;
   try {
     call.hold(length);
   } catch (error) {
@@ -120,16 +120,20 @@ function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): voi
   }
 }
 
-interface UnaryOptions<Response> extends Pick<Method, "mutates" | "isPublic" | "isStream"> {
-  /** For responses that would take too long in one turn of the event loop. */
-  readonly encode: (response: Response, call: Call) => Promise<Uint8Array>;
+/** A response that sends itself, such as a `LargeResponse`. */
+interface Sendable {
+  send(messages: Messages): Promise<void>;
+}
+
+function isSendable(response: object): response is Sendable {
+  return "send" in response;
 }
 
 /** Defines a method with one request and one response. */
-export function unary<Request, Response>(
+export function unary<Request, Response extends object>(
   codecs: readonly [Message<Request>, Message<Response>],
-  respond: (request: Request, call: Call) => Promise<Response> | Response,
-  { encode, ...options }: Partial<UnaryOptions<Response>> = {},
+  respond: (request: Request, call: Call) => Promise<Response | Sendable> | Response,
+  options: Partial<Pick<Method, "mutates" | "isPublic" | "isStream">> = {},
 ): Method {
   return {
     mutates: false,
@@ -145,7 +149,8 @@ export function unary<Request, Response>(
       }
       const request = decode(codecs[0], bytes);
       const message = await respond(request, call);
-      const encoded = encode ? await encode(message, call) : codecs[1].encode(message);
+      if (isSendable(message)) return await message.send(messages);
+      const encoded = codecs[1].encode(message);
       holdResponse(encoded, call, options.mutates === true);
       await messages.send(encoded);
     },

@@ -3,7 +3,6 @@
  * Ending a lease deletes all of its keys in one revision, as in etcd, so a lease must never have
  * more keys than one command can delete.
  */
-import { ATTACHED_VALUE_BYTES_MAX, RECORD_HEADER_BYTES } from "../codec/record.ts";
 import type {
   Command,
   CommandFailure,
@@ -14,20 +13,14 @@ import type {
   StoredLease,
 } from "../types.ts";
 import { NO_LEASE } from "../types.ts";
+import { deletionBytesMax } from "./range-budget.ts";
 import { type EffectSink, failed, type LeaseView, nextRevision, type StateView } from "./state.ts";
 
-/** Budget for deleting many keys at once: every replica needs them in memory. */
-export const DELETION_BYTES_MAX: number = 16 * 1024 * 1024;
-/** A deletion writes the key four times: event, current record, old version and tombstone. */
-export const KEY_COPIES = 4;
-
 /**
- * Upper bound on the bytes that deleting `key` writes, whatever its record is by then. A lease's
- * total therefore changes only when it gains or loses a key. A lease fits 13,000 keys of 50 bytes.
+ * Limit on the `deletionBytesMax` of a lease's keys: 56,000 keys of 50 bytes. An expiry can't be
+ * rejected, so this must fit on the smallest node.
  */
-export function leasedKeyBytes(key: Uint8Array): number {
-  return KEY_COPIES * key.length + RECORD_HEADER_BYTES + ATTACHED_VALUE_BYTES_MAX;
-}
+export const LEASE_KEY_BYTES_MAX: number = 16 * 1024 * 1024;
 
 /** The lease of a key after a put. */
 export function leaseAfter(
@@ -53,8 +46,8 @@ export function leaseRejection(
     const stored = view.lease(lease);
     if (stored === undefined) return "LEASE_NOT_FOUND";
     if (view.get(key)?.lease === lease) continue;
-    const bytes = (taken.get(lease) ?? stored.keyBytes) + leasedKeyBytes(key);
-    if (bytes > DELETION_BYTES_MAX) return "LEASE_FULL";
+    const bytes = (taken.get(lease) ?? stored.keyBytes) + deletionBytesMax(key);
+    if (bytes > LEASE_KEY_BYTES_MAX) return "LEASE_FULL";
     taken.set(lease, bytes);
   }
   return null;

@@ -1,18 +1,19 @@
-/** Applies puts, deletes, range deletes and batches. A transaction's writes are one batch. */
-import { recordBytes } from "../codec/record.ts";
+/** Applies puts, deletes, range deletes and batches. */
 import { isSealedForNow } from "../reencryption.ts";
 import type {
   Command,
+  CommandFailure,
   CommandResult,
   Condition,
   DeleteOperation,
+  KeySpan,
   KvRecord,
   PutOperation,
   RecordMetadata,
   Revision,
-  StoredRecord,
 } from "../types.ts";
-import { DELETION_BYTES_MAX, KEY_COPIES, leaseAfter, leaseRejection } from "./lease.ts";
+import { leaseAfter, leaseRejection } from "./lease.ts";
+import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
 const FIRST_VERSION = 1;
@@ -30,7 +31,7 @@ export function applyPut(
   const rejection = command.lease === undefined ? null : leaseRejection(view, [command]);
   if (rejection !== null) return failed(view, rejection);
   const revision = nextRevision(view);
-  sink.put(command.key, changed(command, revision, previous), previous);
+  sink.put(command.key, recordAfter(command, revision, previous), previous);
   const result = { type: "put", revision, created: previous === undefined } as const;
   // A retry of the request must learn which lease the first attempt attached.
   return typeof command.lease === "bigint" ? { ...result, lease: command.lease } : result;
@@ -56,18 +57,24 @@ export function applyDeleteRange(
   sink: EffectSink,
   command: Extract<Command, { readonly type: "deleteRange" }>,
 ): CommandResult {
-  const { start, end, keysMax } = command;
-  let count = 0;
-  let bytes = 0;
-  for (const { key, record } of view.range(start, end)) {
-    count += 1;
-    bytes += deletionBytes(key, record);
-    if (count > keysMax || bytes > DELETION_BYTES_MAX) return failed(view, "RANGE_TOO_LARGE");
-  }
-  if (count === 0) return { type: "deleted", revision: view.revision, count };
+  if (!new RangeBudget(command).delete(view, command)) return failed(view, "RANGE_TOO_LARGE");
   const revision = nextRevision(view);
-  for (const { key, record } of view.range(start, end)) sink.delete(key, revision, record);
-  return { type: "deleted", revision, count };
+  const count = deleteSpan(view, sink, { ...command, revision });
+  return { type: "deleted", revision: count > 0 ? revision : view.revision, count };
+}
+
+/** Deletes the keys of a span at a revision, and returns their number. */
+export function deleteSpan(
+  view: StateView,
+  sink: EffectSink,
+  span: KeySpan & { readonly revision: Revision },
+): number {
+  let count = 0;
+  for (const { key, record } of rowsIn(view, span)) {
+    sink.delete(key, span.revision, record);
+    count += 1;
+  }
+  return count;
 }
 
 export function applyBatch(
@@ -76,11 +83,7 @@ export function applyBatch(
   operations: readonly (PutOperation | DeleteOperation)[],
 ): Extract<CommandResult, { readonly type: "batch" | "failed" }> {
   if (hasDuplicateKey(operations)) return failed(view, "DUPLICATE_KEY");
-  const isSealed = operations.every(
-    (operation) => operation.type === "delete" || isSealedForNow(view.settings, operation.value),
-  );
-  if (!isSealed) return failed(view, "SEALING_KEY_REPLACED");
-  const rejection = leaseRejection(view, operations);
+  const rejection = putsRejection(view, operations);
   if (rejection !== null) return failed(view, rejection);
   const revision = nextRevision(view);
   let puts = 0;
@@ -88,7 +91,7 @@ export function applyBatch(
   for (const operation of operations) {
     const previous = view.get(operation.key);
     if (operation.type === "put") {
-      sink.put(operation.key, changed(operation, revision, previous), previous);
+      sink.put(operation.key, recordAfter(operation, revision, previous), previous);
       puts += 1;
     } else if (previous !== undefined) {
       sink.delete(operation.key, revision, previous);
@@ -99,12 +102,15 @@ export function applyBatch(
   return { type: "batch", revision: isEffective ? revision : view.revision, puts, deletes };
 }
 
-/**
- * What a key counts in the budget of a range delete: its record, but no value that has a row of its
- * own. 10,000 keys of 100 bytes fit with values of any size.
- */
-export function deletionBytes(key: Uint8Array, record: StoredRecord): number {
-  return KEY_COPIES * key.length + recordBytes(record);
+/** Why the puts among these operations can't be applied, or null if they can. */
+export function putsRejection(
+  view: StateView,
+  operations: readonly (PutOperation | { readonly type: "delete" })[],
+): CommandFailure | null {
+  const isSealed = operations.every(
+    (operation) => operation.type === "delete" || isSealedForNow(view.settings, operation.value),
+  );
+  return isSealed ? leaseRejection(view, operations) : "SEALING_KEY_REPLACED";
 }
 
 function isMet(condition: Condition, current: RecordMetadata | undefined): boolean {
@@ -120,7 +126,8 @@ function isMet(condition: Condition, current: RecordMetadata | undefined): boole
   }
 }
 
-function changed(
+/** The record that a put stores. */
+export function recordAfter(
   operation: PutOperation,
   revision: Revision,
   previous: RecordMetadata | undefined,

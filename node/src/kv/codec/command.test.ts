@@ -67,7 +67,7 @@ test("numbers outside of their field and empty keys are rejected when encoding",
     { type: "batch", operations: [{ type: "delete", key: empty }] },
     { type: "verifyHash", index: -1, hash: 0 },
     { type: "verifyHash", index: 1, hash: 2 ** 32 },
-    { type: "deleteRange", start: empty, end: empty, keysMax: 2 ** 32 },
+    { type: "deleteRange", start: empty, end: empty, keysMax: 2 ** 32, bytesMax: 2 ** 24 },
   ] satisfies Command[]) {
     assert.throws(() => encodeCommand(header, command), RangeError);
   }

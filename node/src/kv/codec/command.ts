@@ -243,7 +243,7 @@ function bodyBytes(command: Command): number {
     case "delete":
       return CONDITION_BYTES_MAX + operationBytes(command);
     case "deleteRange":
-      return 12 + command.start.length + command.end.length;
+      return 16 + command.start.length + command.end.length;
     case "batch":
       return command.operations.reduce((sum, operation) => sum + operationBytes(operation), 4);
     case "transaction":
@@ -288,7 +288,8 @@ function writeBody(writer: ByteWriter, command: Command): void {
       return;
     case "deleteRange":
       assertWithin(command.keysMax, U32_MAX, "keysMax");
-      writer.bytes(command.start).bytes(command.end).u32(command.keysMax);
+      assertWithin(command.bytesMax, U32_MAX, "bytesMax");
+      writer.bytes(command.start).bytes(command.end).u32(command.keysMax).u32(command.bytesMax);
       return;
     case "batch":
       writer.u32(command.operations.length);
@@ -372,7 +373,7 @@ function readBody(reader: ByteReader, number: number): Command {
     case COMMAND_NUMBERS.deleteRange: {
       const start = reader.bytes();
       const end = reader.bytes();
-      return { type: "deleteRange", start, end, keysMax: reader.u32() };
+      return { type: "deleteRange", start, end, keysMax: reader.u32(), bytesMax: reader.u32() };
     }
     case COMMAND_NUMBERS.batch:
       return { type: "batch", operations: readOperations(reader) };

@@ -38,8 +38,6 @@ const PUT_FLAGS_END = 32;
 /** Upper bound on what a comparison or an operation takes beside its keys and its value. */
 const PART_BYTES_MAX = 26;
 const LISTS_BYTES = 12;
-/** No read has this limit. */
-const NO_LIMIT = 0;
 
 function spanBytes({ start, end }: KeySpan): number {
   return start.length + (end?.length ?? 0);
@@ -106,8 +104,7 @@ function writeOperation(writer: ByteWriter, operation: TransactionOperation): vo
       writer.u8(Number(operation.returnsPrevious));
       return;
     case "range":
-      writeSpan(writer, operation.range);
-      writer.u64(operation.limit ?? NO_LIMIT).u8(Number(operation.keysOnly));
+      writer.u64(operation.revision);
       return;
     case "transaction":
       writeTransaction(writer, operation);
@@ -177,11 +174,8 @@ function readOperation(reader: ByteReader, depth: number): TransactionOperation 
       return readPut(reader);
     case "delete":
       return { type, range: readSpan(reader), returnsPrevious: readFlag(reader) };
-    case "range": {
-      const range = readSpan(reader);
-      const limit = reader.u64();
-      return { type, range, limit: limit === NO_LIMIT ? null : limit, keysOnly: readFlag(reader) };
-    }
+    case "range":
+      return { type, revision: toRevision(reader.u64()) };
     case "transaction":
       return { type, ...readTransaction(reader, depth + 1) };
     case "reject":

@@ -171,7 +171,13 @@ test("events of a batch lie in one row, in order, and many of them in several", 
   state.apply(
     [
       commandEntry(3, put("b", "2")),
-      commandEntry(4, { type: "deleteRange", start: everything, end: everything, keysMax: 9 }),
+      commandEntry(4, {
+        type: "deleteRange",
+        start: everything,
+        end: everything,
+        keysMax: 9,
+        bytesMax: 2 ** 24,
+      }),
     ],
     ORIGIN,
   );
@@ -216,7 +222,15 @@ test("a segment ends by its bytes, goes on after a restart, and holds revisions 
   for (const key of ["b", "c", "d", "e", "f", "g"]) overwrite(reopened, key);
   const everything = new Uint8Array(0);
   reopened.apply(
-    [commandEntry(16, { type: "deleteRange", start: everything, end: everything, keysMax: 9 })],
+    [
+      commandEntry(16, {
+        type: "deleteRange",
+        start: everything,
+        end: everything,
+        keysMax: 9,
+        bytesMax: 2 ** 24,
+      }),
+    ],
     ORIGIN,
   );
   const { revision } = reopened.summary;
@@ -257,7 +271,7 @@ test("compaction removes everything that no read can reach", async () => {
   };
   for (let count = 0; count < 350; count += 1) apply(drawCommand(draw, model.revision));
   const empty = new Uint8Array(0);
-  apply({ type: "deleteRange", start: empty, end: empty, keysMax: 99 });
+  apply({ type: "deleteRange", start: empty, end: empty, keysMax: 99, bytesMax: 2 ** 24 });
   apply(put("b", "last"));
   apply({ type: "compact", revision: state.summary.revision });
   assert.ok(countRows(engine) > 100, "there is something to remove");

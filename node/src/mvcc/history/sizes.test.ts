@@ -37,7 +37,7 @@ test("a range delete that exceeds the history's bytes by itself is compacted at 
   const state = StateMachine.open(new MemoryEngine(), OPTIONS);
   for (let n = 0; n < 30; n += 1) applyAll(state, put(`key ${n}`, "x".repeat(MIB)));
   const everything = { start: new Uint8Array(0), end: new Uint8Array(0) };
-  applyAll(state, { type: "deleteRange", ...everything, keysMax: 100 });
+  applyAll(state, { type: "deleteRange", ...everything, keysMax: 100, bytesMax: 2 ** 24 });
   const { revision } = state.summary;
   assert.equal(state.historyBeyond(20 * MIB), revision);
   applyAll(state, { type: "compact", revision });

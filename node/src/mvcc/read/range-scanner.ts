@@ -98,7 +98,8 @@ export class RangeScanner {
       const revision = request.revision ?? view.stats.revision;
       const code = windowFailure(view.stats, revision);
       if (code !== null) return { type: "failed", code, revision: view.stats.revision };
-      const rowsMax = Math.max(1, Math.min(request.limit + 1, this.#options.rowsPerSlice));
+      const wanted = Math.max(request.limit + 1, request.countMax);
+      const rowsMax = Math.min(wanted, this.#options.rowsPerSlice);
       const current = new CurrentCursor(this.#views.engine.path, view.rows, { revision, rowsMax });
       const { rowsPerSlice } = this.#options;
       const isLatest = revision === view.stats.revision;

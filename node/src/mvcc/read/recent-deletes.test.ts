@@ -74,7 +74,13 @@ test("a scan reads a bounded part of the events of one large revision", async ()
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, eventBlockBytes: 1024 });
   const others = Array.from({ length: 2000 }, (_, n) => put(`z/${n}`.padEnd(100), ""));
   applyAll(state, put("q/holder", "1"), ...others);
-  applyAll(state, { type: "deleteRange", start: bytes("q/"), end: bytes("z0"), keysMax: 10_000 });
+  applyAll(state, {
+    type: "deleteRange",
+    start: bytes("q/"),
+    end: bytes("z0"),
+    keysMax: 10_000,
+    bytesMax: 2 ** 24,
+  });
   const counting = new InterleavedEngine(engine);
   const reader = new EngineReader(counting, { ...READER_DEFAULTS, recentEventBytes: 4096 });
   assert.equal(show(await reader.scan({ ...QUEUE, revision: toRevision(2001) })), "q/holder=1");

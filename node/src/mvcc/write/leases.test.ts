@@ -10,7 +10,7 @@ import {
   readerOf,
   remove,
 } from "../../../testing/mvcc/state.ts";
-import { type Command, DELETION_BYTES_MAX, leasedKeyBytes } from "../../kv/index.ts";
+import { type Command, deletionBytesMax, LEASE_KEY_BYTES_MAX } from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { StateMachine } from "../state-machine.ts";
 
@@ -125,7 +125,7 @@ test("a grant carries the limit on the number of leases, so that all replicas de
 test("a lease takes no more keys than can be deleted at once", () => {
   const { state } = open();
   const name = (at: number): string => `${at}`.padStart(4000, "k");
-  const count = Math.floor(DELETION_BYTES_MAX / leasedKeyBytes(bytes(name(0))));
+  const count = Math.floor(LEASE_KEY_BYTES_MAX / deletionBytesMax(bytes(name(0))));
   applyAll(state, grant);
   for (let at = 0; at < count; at += 1) applyAll(state, withLease(name(at), LEASE));
   const { revision } = state.summary;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
 import { bytes, commandEntry, ORIGIN, put, readerOf, remove } from "../../../testing/mvcc/state.ts";
-import { type Command, DELETION_BYTES_MAX, toRevision } from "../../kv/index.ts";
+import { type Command, toRevision } from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { EngineBatch, WriteOptions } from "../engine.ts";
 import { StateMachine } from "../state-machine.ts";
@@ -11,8 +11,10 @@ import { StateMachine } from "../state-machine.ts";
 const MIB = 1_048_576;
 const EVERYTHING = { start: new Uint8Array(0), end: new Uint8Array(0) };
 
+const DELETION_BYTES_MAX = 2 ** 24;
+
 function deleteAll(keysMax: number): Command {
-  return { type: "deleteRange", ...EVERYTHING, keysMax };
+  return { type: "deleteRange", ...EVERYTHING, keysMax, bytesMax: DELETION_BYTES_MAX };
 }
 
 /** Remembers the largest read and the largest write since `forget`. */
@@ -89,7 +91,7 @@ test("a long run of deletes is read in portions", () => {
 test("a range delete that needs more than its budget is rejected and changes nothing", () => {
   const { engine, state, apply } = open();
   const longKey = (n: number): string => keyOf(n) + "k".repeat(4000);
-  const count = Math.ceil(DELETION_BYTES_MAX / 4 / 4000);
+  const count = Math.ceil(DELETION_BYTES_MAX / 2 / 4000);
   apply(...Array.from({ length: count }, (_, n) => put(longKey(n), "")));
   const before = state.summary;
   engine.forget();
@@ -103,7 +105,12 @@ test("a range delete that needs more than its budget is rejected and changes not
   });
   assert.deepEqual({ ...state.summary, appliedIndex: 0 }, { ...before, appliedIndex: 0 });
   const half = { start: bytes(longKey(0)), end: bytes(longKey(Math.floor(count / 2))) };
-  const [deleted] = apply({ type: "deleteRange", ...half, keysMax: count }).proposalResults;
+  const [deleted] = apply({
+    type: "deleteRange",
+    ...half,
+    keysMax: count,
+    bytesMax: DELETION_BYTES_MAX,
+  }).proposalResults;
   assert.equal(deleted?.result.type, "deleted");
   assert.ok(engine.largestWrite < 1.5 * DELETION_BYTES_MAX);
 });

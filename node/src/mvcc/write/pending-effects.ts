@@ -96,6 +96,8 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly packedChangesMax: number;
   /** Rows that a range delete reads at a time. */
   readonly rangeRowsMax: number;
+  /** Size from which a command writes the history of its deletes ahead, and of those batches. */
+  readonly historyAheadBytes: number;
   readonly idempotency: IdempotencyLimits;
 }
 
@@ -121,6 +123,11 @@ export class PendingEffects implements StateView, EffectSink {
   #settings = FIRST_SETTINGS;
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
+  /** The history rows of a large delete (see `#historyBatch`). */
+  readonly #ahead: EngineBatch;
+  readonly #aheadBytes: number;
+  /** The stats as the engine has them. */
+  #written: StateStats;
   readonly #scratch = new ScratchBuffer();
   /** Records that were read or changed since `forget`, as the last command left them. */
   readonly #overlay: RecordOverlay;
@@ -140,6 +147,9 @@ export class PendingEffects implements StateView, EffectSink {
     this.#rangeRowsMax = options.rangeRowsMax;
     const batch = engine.createBatch();
     this.#batch = batch;
+    this.#ahead = engine.createBatch();
+    this.#aheadBytes = options.historyAheadBytes;
+    this.#written = { ...stats };
     const to = { batch, scratch: this.#scratch, segment: this.#segment };
     this.#superseded = new SupersededRecords(to, options);
     this.#leases = new PendingLeases(engine, this.#batch);
@@ -265,13 +275,37 @@ export class PendingEffects implements StateView, EffectSink {
     bytes.set(key, eventEnd + 1);
     const keyEnd = eventEnd + 1 + key.length;
     this.#batch.delete(bytes.subarray(eventEnd, keyEnd));
-    this.#superseded.add(keyEnd, key, previous);
+    const history = this.#historyBatch(revision);
+    this.#superseded.add(keyEnd, { key, record: previous }, history);
     const segment = this.#segment.first;
     const tombstoneEnd = writeHistoryKey(scratch, keyEnd, { segment, key, revision });
-    this.#batch.put(bytes.subarray(keyEnd, tombstoneEnd), TOMBSTONE);
+    history.put(bytes.subarray(keyEnd, tombstoneEnd), TOMBSTONE);
+    if (this.#ahead.bytes >= this.#aheadBytes) this.#writeAhead();
     this.stats.keys -= 1;
     this.#leases.move(key, previous.lease, NO_LEASE);
     this.#overlay.delete(key);
+  }
+
+  /**
+   * The batch for the history of a deleted key. A large delete writes those rows ahead of its own
+   * batch, so that its memory doesn't depend on the values. That is safe because they stay
+   * invisible: readers already expect the history to be newer than their view of the current
+   * records. After a crash, the committed entry is applied again and writes the same rows.
+   */
+  #historyBatch(revision: Revision): EngineBatch {
+    const isLarge = this.#batch.bytes >= this.#aheadBytes;
+    return isLarge && revision === this.#written.revision + 1 ? this.#ahead : this.#batch;
+  }
+
+  /** Leaves the stored revision and applied index as they are. */
+  #writeAhead(): void {
+    // After a crash, the history must not continue in a segment before that of these rows.
+    const sizes = this.#segment.sizes.takeRow();
+    if (sizes !== null) this.#ahead.put(HISTORY_SIZES_KEY, sizes);
+    this.stats.batches += 1;
+    this.#ahead.increment(BATCHES_KEY);
+    this.#ahead.put(STATS_KEY, encodeStats({ ...this.#written, batches: this.stats.batches }));
+    this.#engine.write(this.#ahead, { sync: false });
   }
 
   /**
@@ -380,6 +414,8 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Writes everything pending together with the stats, atomically. */
   write(options: { readonly sync: boolean }): void {
+    if (this.#ahead.operations > 0) this.#writeAhead();
+    this.#written = { ...this.stats };
     this.#events.close(this.#batch);
     this.#superseded.close();
     this.#leases.write();

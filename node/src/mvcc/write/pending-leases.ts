@@ -6,11 +6,11 @@ import {
   currentKey,
   decodeLease,
   decodeRecord,
+  deletionBytesMax,
   encodeLease,
   keyWithLease,
   type LeaseEnd,
   leasedKey,
-  leasedKeyBytes,
   leasedRange,
   leaseKey,
   NO_LEASE,
@@ -111,11 +111,11 @@ export class PendingLeases {
     if (from === to) return;
     if (from !== NO_LEASE) {
       this.#batch.delete(leasedKey(from, key));
-      this.#count(from, -leasedKeyBytes(key));
+      this.#count(from, -deletionBytesMax(key));
     }
     if (to !== NO_LEASE) {
       this.#batch.put(leasedKey(to, key), HAS_LEASE);
-      this.#count(to, leasedKeyBytes(key));
+      this.#count(to, deletionBytesMax(key));
     }
   }
 

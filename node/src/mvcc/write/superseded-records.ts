@@ -6,7 +6,6 @@
 import {
   type PackedRecord,
   packedHistoryKey,
-  type StoredRecord,
   supersededValueKey,
   valueKey,
   writeHistoryKey,
@@ -62,19 +61,24 @@ export class SupersededRecords {
    * @param sub of the put, see `EventPosition`
    */
   replace(at: number, old: PackedRecord, sub: number): void {
-    const { key, record } = old;
+    const { record } = old;
     // A detached value goes with the segment of its record's own row.
     const isPacked = sub < this.#packedChangesMax && record.value !== null;
     if (isPacked) this.#pack(at, old, sub);
-    if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, key, record);
+    if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, old, this.#batch);
   }
 
-  /** Gives a record a row of its own. @param at as for `replace` */
-  add(at: number, key: Uint8Array, previous: StoredRecord): void {
+  /**
+   * Gives a record a row of its own.
+   * @param at as for `replace`
+   * @param history takes the row. The note that frees a detached value is always in the main batch.
+   */
+  add(at: number, old: Pick<PackedRecord, "key" | "record">, history: EngineBatch): void {
+    const { key, record: previous } = old;
     const position = { segment: this.#segment.first, key, revision: previous.modRevision };
     const keyEnd = writeHistoryKey(this.#scratch, at, position);
     const recordEnd = writeRecord(this.#scratch, keyEnd, previous);
-    this.#batch.put(
+    history.put(
       this.#scratch.slice(SLICES.historyKey, at, keyEnd),
       this.#scratch.slice(SLICES.history, keyEnd, recordEnd),
     );

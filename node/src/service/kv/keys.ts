@@ -6,24 +6,19 @@
 import { isUtf8 } from "node:buffer";
 import type { JsonKey } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
-import {
-  type KvRecord,
-  NO_LEASE,
-  type RecordMetadata,
-  type Revision,
-  toRevision,
-} from "../../kv/index.ts";
-import type { HistoryWindow, KeyValue } from "../../replica/index.ts";
+import { isEmptySpan, type KvRecord, NO_LEASE, type Revision, toRevision } from "../../kv/index.ts";
+import type { HistoryWindow } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import type { Semaphore } from "../limits/semaphore.ts";
 import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
 import { openValue, type Sealer } from "../sealer.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
-import { checkKey, checkKeyLength } from "./sizes.ts";
+import { type KeyOfRange, type ReadPorts, ReadView, type StoredKey, toRow } from "./read-view.ts";
+import { type RangeQuery, Selection } from "./selection.ts";
+import { checkKey, checkKeyLength, checkRange } from "./sizes.ts";
 import {
   checkSizes,
   isResultOf,
@@ -44,13 +39,6 @@ export function keyToJson(key: Uint8Array): JsonKey {
 
 export interface GetRequest extends Consistency {
   readonly key: Uint8Array;
-}
-
-/** An existing key. Its value is decrypted on demand. */
-export interface StoredKey {
-  readonly metadata: RecordMetadata;
-  /** @throws ApiError VALUE_UNREADABLE */
-  readonly value: () => Uint8Array;
 }
 
 /** The result of `Keys.get`. */
@@ -87,11 +75,6 @@ export interface RangeRequest extends Consistency {
   readonly window?: HistoryWindow;
 }
 
-/** A row of a page. */
-export interface KeyOfRange extends StoredKey {
-  readonly key: Uint8Array;
-}
-
 /** The result of `Keys.range`. Pass its revision with the next page to get a consistent list. */
 export interface RangePage {
   readonly rows: readonly KeyOfRange[];
@@ -105,13 +88,9 @@ export interface RangePage {
   readonly age: StateAge | null;
 }
 
-export interface KeysPorts {
-  readonly sealer: Sealer;
+export interface KeysPorts extends ReadPorts {
   readonly writer: IdempotentWriter;
-  readonly tasks: TaskQueue;
-  readonly limits: LimitsConfig;
   readonly leases: Leases;
-  readonly pages: Semaphore;
 }
 
 /**
@@ -125,16 +104,17 @@ export class Keys {
   readonly #writer: IdempotentWriter;
   readonly #limits: LimitsConfig;
   readonly #tasks: TaskQueue;
-  readonly #pages: Semaphore;
+  readonly #reads: ReadPorts;
 
-  constructor(gate: Gate, { sealer, writer, tasks, limits, leases, pages }: KeysPorts) {
+  constructor(gate: Gate, { writer, leases, ...reads }: KeysPorts) {
+    const { sealer, tasks, limits } = reads;
     this.#gate = gate;
     this.#leases = leases;
     this.#sealer = sealer;
     this.#writer = writer;
     this.#tasks = tasks;
     this.#limits = limits;
-    this.#pages = pages;
+    this.#reads = reads;
   }
 
   /**
@@ -236,7 +216,7 @@ export class Keys {
     if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
     const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
-    return await this.#pages.run(caller.identity, caller.deadlineMs, async () => {
+    return await this.#reads.memory.pages.run(caller.identity, caller.deadlineMs, async () => {
       const result = await replica.scan({
         start: from,
         end,
@@ -250,9 +230,26 @@ export class Keys {
       });
       if (result.type === "failed") throw rejectionOf(result.code, result.revision);
       const count = counts ? { keys: result.count, isTruncated: result.count >= countMax } : null;
-      const rows = result.rows.map((row) => this.#row(row));
+      const rows = result.rows.map((row) => toRow(this.#sealer, row));
       return await format({ ...result, rows, count, age });
     });
+  }
+
+  /**
+   * Selects keys from a range of any size, like etcd's `Range`. Without a revision, the selection
+   * is at the latest one when it's first read.
+   *
+   * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, STALENESS_EXCEEDED
+   */
+  async select(caller: Caller, query: RangeQuery, consistency: Consistency): Promise<Selection> {
+    checkRange(query.range, this.#limits);
+    const replica = isEmptySpan(query.range)
+      ? this.#gate.authorizeNoKeys(caller)
+      : this.#gate.authorize(caller, [{ verb: "read", ranges: [query.range] }]);
+    await replica.catchUp(consistency, caller.deadlineMs);
+    const reader = { replica, client: caller.identity, waitMs: caller.deadlineMs };
+    const revision = consistency.revision === null ? null : toRevision(consistency.revision);
+    return new Selection(new ReadView(this.#reads, reader, { revision, window: "visible" }), query);
   }
 
   /** Encrypts and proposes a write that is already authorized. */
@@ -288,10 +285,6 @@ export class Keys {
     const result = await this.#writer.reject(replica, caller, "LEASE_NOT_FOUND");
     if (result === null) throw error;
     return { result, isRepeated: true };
-  }
-
-  #row({ key, record }: KeyValue): KeyOfRange {
-    return { key, metadata: record, value: () => openValue(this.#sealer, key, record.value) };
   }
 
   #stored(key: Uint8Array, record: KvRecord | undefined): StoredKey | null {

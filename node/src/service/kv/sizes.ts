@@ -1,15 +1,35 @@
 /** Checks keys and values against this node's size limits, for every API. */
 import type { LimitsConfig } from "../../config/index.ts";
+import type { KeySpan, RangeLimits } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 
 /** @throws ApiError INVALID_KEY, KEY_TOO_LARGE */
 export function checkKey(key: Uint8Array, limits: LimitsConfig): void {
   if (key.length === 0) throw new ApiError("INVALID_KEY", "the key is empty");
-  checkKeyLength(key, limits);
+  checkLength(key, limits.keyBytesMax);
 }
 
-/** For ends of ranges and prefixes, which may be empty. @throws ApiError KEY_TOO_LARGE */
-export function checkKeyLength(key: Uint8Array, { keyBytesMax }: LimitsConfig): void {
+/** Clients append bytes to a key to get a bound after it, also to the longest key. */
+const BOUND_SUFFIX_BYTES_MAX = 256;
+
+/** For bounds of ranges and prefixes, which may be empty. @throws ApiError KEY_TOO_LARGE */
+export function checkKeyLength(bound: Uint8Array, { keyBytesMax }: LimitsConfig): void {
+  checkLength(bound, keyBytesMax + BOUND_SUFFIX_BYTES_MAX);
+}
+
+/** Checks a single key, or both bounds of a range. @throws ApiError INVALID_KEY, KEY_TOO_LARGE */
+export function checkRange({ start, end }: KeySpan, limits: LimitsConfig): void {
+  if (end === null && start.length === 0) throw new ApiError("INVALID_KEY", "the key is empty");
+  checkKeyLength(start, limits);
+  if (end !== null) checkKeyLength(end, limits);
+}
+
+/** The limits that this node puts into commands with ranges. */
+export function rangeLimitsOf(limits: LimitsConfig): RangeLimits {
+  return { keysMax: limits.rangeDeleteKeysMax, bytesMax: limits.rangeDeleteBytesMax };
+}
+
+function checkLength(key: Uint8Array, keyBytesMax: number): void {
   if (key.length <= keyBytesMax) return;
   throw new ApiError(
     "KEY_TOO_LARGE",

@@ -4,15 +4,21 @@
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import {
+  allComparisons,
+  allOperations,
   type ComparisonOperator,
+  endsBefore,
+  isEmptySpan,
   type MetadataComparison,
+  type Revision,
   TRANSACTION_DEPTH_MAX,
   type Transaction,
   type TransactionOperation,
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyRange, Permission } from "../authorization.ts";
-import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
+import type { RangeQuery } from "./selection.ts";
+import { checkKey, checkRange, checkValue } from "./sizes.ts";
 import { batchTooLarge } from "./writes.ts";
 
 /** Compares the value of a key, or of every key in a range. It's false if there is no key. */
@@ -25,65 +31,53 @@ export interface ValueComparison {
 
 /** A comparison of a key's metadata or value. */
 export type ClientComparison = MetadataComparison | ValueComparison;
+
+/** A read in a transaction. It sees the writes before it, unless it names a revision. */
+export interface ClientRead extends RangeQuery {
+  readonly revision?: Revision;
+}
+
 /** A transaction as a client sent it: nothing is encrypted or compared yet. */
-export type ClientTransaction = Transaction<ClientComparison>;
+export type ClientTransaction = Transaction<ClientComparison, ClientRead>;
 /** A put, delete, range read or nested transaction. */
-export type ClientOperation = TransactionOperation<ClientComparison>;
+export type ClientOperation = TransactionOperation<ClientComparison, ClientRead>;
 
-/** What a transaction reads and writes. */
-export interface Footprint {
-  readonly reads: readonly KeyRange[];
-  readonly writes: readonly KeyRange[];
-}
-
+/** A range that can hold no key needs no permission. */
 export function permissionsForTransaction(transaction: ClientTransaction): readonly Permission[] {
-  const { reads, writes } = footprintOf(transaction);
-  return [
-    ...(reads.length === 0 ? [] : [{ verb: "read", ranges: reads } as const]),
-    ...(writes.length === 0 ? [] : [{ verb: "write", ranges: writes } as const]),
-  ];
-}
-
-function footprintOf({ comparisons, success, failure }: ClientTransaction): Footprint {
-  const parts = [...success, ...failure].map(footprintOfOperation);
-  return {
-    reads: [...comparisons.map(({ range }) => range), ...parts.flatMap(({ reads }) => reads)],
-    writes: parts.flatMap(({ writes }) => writes),
-  };
-}
-
-function footprintOfOperation(operation: ClientOperation): Footprint {
-  switch (operation.type) {
-    case "put": {
-      const range = { start: operation.key, end: null };
-      return { reads: operation.returnsPrevious ? [range] : [], writes: [range] };
-    }
-    case "delete":
-      return {
-        reads: operation.returnsPrevious ? [operation.range] : [],
-        writes: [operation.range],
-      };
-    case "range":
-      return { reads: [operation.range], writes: [] };
-    case "transaction":
-      return footprintOf(operation);
-    case "reject":
-      return { reads: [], writes: [] };
+  const reads = allComparisons(transaction).map(({ range }) => range);
+  const writes: KeyRange[] = [];
+  for (const one of allOperations(transaction)) {
+    if (one.type === "transaction" || one.type === "reject") continue;
+    const range = one.type === "put" ? { start: one.key, end: null } : one.range;
+    if (one.type === "range" || one.returnsPrevious) reads.push(range);
+    if (one.type !== "range") writes.push(range);
   }
+  const permissions: readonly Permission[] = [
+    { verb: "read", ranges: reads.filter((range) => !isEmptySpan(range)) },
+    { verb: "write", ranges: writes.filter((range) => !isEmptySpan(range)) },
+  ];
+  return permissions.filter(({ ranges }) => ranges.length > 0);
 }
+
+/** Comparisons and operations at all levels, unless `limits.batchOperationsMax` allows more. */
+const PARTS_MAX = 10_000;
+/** The checks visit a part once for each level, so it counts again for every four levels. */
+const LEVELS_PER_PART = 4;
 
 /**
  * Checks sizes and numbers, and that no key can be changed twice.
+ * @returns the number of comparisons and operations, weighted by their depth
  * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE, DUPLICATE_KEY
  */
-export function checkTransaction(transaction: ClientTransaction, limits: LimitsConfig): void {
-  const partsMax = TRANSACTION_DEPTH_MAX * limits.batchOperationsMax;
+export function checkTransaction(transaction: ClientTransaction, limits: LimitsConfig): number {
+  const partsMax = Math.max(PARTS_MAX, 3 * limits.batchOperationsMax);
   const parts = countParts(transaction, 1);
   if (parts > partsMax) {
     const counted = `${parts} comparisons and operations at all levels`;
     throw new ApiError("BATCH_TOO_LARGE", `${counted} are above the limit of ${partsMax}`);
   }
   checkLevel(transaction, limits);
+  return parts;
 }
 
 /** @throws ApiError BATCH_TOO_LARGE */
@@ -96,8 +90,8 @@ function countParts({ comparisons, success, failure }: ClientTransaction, depth:
   }
   const operations = [...success, ...failure];
   return operations.reduce(
-    (sum, one) => sum + 1 + (one.type === "transaction" ? countParts(one, depth + 1) : 0),
-    comparisons.length,
+    (sum, one) => sum + (one.type === "transaction" ? countParts(one, depth + 1) : 0),
+    (comparisons.length + operations.length) * Math.ceil(depth / LEVELS_PER_PART),
   );
 }
 
@@ -108,7 +102,7 @@ function checkLevel(transaction: ClientTransaction, limits: LimitsConfig): void 
   }
   for (const branch of [transaction.success, transaction.failure]) {
     for (const operation of branch) checkOperation(operation, limits);
-    checkDistinct(branch);
+    if (branch.length > 1) checkDistinct(branch);
   }
 }
 
@@ -130,17 +124,6 @@ function checkOperation(operation: ClientOperation, limits: LimitsConfig): void 
   }
 }
 
-function checkRange({ start, end }: KeyRange, limits: LimitsConfig): void {
-  if (end === null) {
-    checkKey(start, limits);
-    return;
-  }
-  checkKeyLength(start, limits);
-  checkKeyLength(end, limits);
-  if (end.length === 0 || Buffer.compare(start, end) < 0) return;
-  throw new ApiError("INVALID_KEY", "a range is empty: its start must be before its end");
-}
-
 /** Two deletes of a key are one. */
 interface Changes {
   readonly puts: readonly KeyRange[];
@@ -149,22 +132,13 @@ interface Changes {
 
 /** Only one branch of a nested transaction runs, so its branches may change the same key. */
 function changesOf(operation: ClientOperation): Changes {
-  switch (operation.type) {
-    case "put":
-      return { puts: [{ start: operation.key, end: null }], deletes: [] };
-    case "delete":
-      return { puts: [], deletes: [operation.range] };
-    case "range":
-    case "reject":
-      return { puts: [], deletes: [] };
-    case "transaction": {
-      const parts = [...operation.success, ...operation.failure].map(changesOf);
-      return {
-        puts: parts.flatMap(({ puts }) => puts),
-        deletes: parts.flatMap(({ deletes }) => deletes),
-      };
-    }
+  const puts: KeyRange[] = [];
+  const deletes: KeyRange[] = [];
+  for (const one of operation.type === "transaction" ? allOperations(operation) : [operation]) {
+    if (one.type === "put") puts.push({ start: one.key, end: null });
+    else if (one.type === "delete") deletes.push(one.range);
   }
+  return { puts, deletes };
 }
 
 interface PlacedPut {
@@ -193,7 +167,7 @@ function checkDistinct(branch: readonly ClientOperation[]): void {
     for (const range of deletes) {
       const at = firstFrom(puts, range.start);
       const found = puts[at]?.entry === entry ? others[at] : puts[at];
-      if (found !== undefined && isBeforeEnd(found.key, range)) throw duplicate();
+      if (found !== undefined && !endsBefore(range, found.key)) throw duplicate();
     }
   }
 }
@@ -208,13 +182,6 @@ function firstFrom(puts: readonly PlacedPut[], key: Uint8Array): number {
     else high = middle;
   }
   return low;
-}
-
-/** @param key not before the start of the range */
-function isBeforeEnd(key: Uint8Array, { start, end }: KeyRange): boolean {
-  return end === null
-    ? Buffer.compare(key, start) === 0
-    : end.length === 0 || Buffer.compare(key, end) < 0;
 }
 
 function duplicate(): ApiError {

@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf, type TestApi, until } from "../../../testing/api/http/api.ts";
-import { type OperationResult, readsRange } from "../../kv/index.ts";
+import { readsRange } from "../../kv/index.ts";
 import type { Caller } from "../gate.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import type { Service } from "../service.ts";
-import type { KeyOfRange } from "./keys.ts";
+import type { KeyOfRange } from "./read-view.ts";
 import type {
   ClientComparison as Comparison,
   ClientTransaction as Transaction,
   ClientOperation as TransactionOperation,
 } from "./transaction-request.ts";
+import type { OperationResult } from "./transaction-results.ts";
 import type { TransactionResult } from "./transactions.ts";
 
 function bytes(text: string): Uint8Array {
@@ -104,7 +105,7 @@ function show({ key, value, metadata }: KeyOfRange): string {
   return `${Buffer.from(key)}=${Buffer.from(value())}@${metadata.modRevision}v${metadata.version}`;
 }
 
-function shown(result: OperationResult<KeyOfRange> | undefined): unknown {
+function shown(result: OperationResult | undefined): unknown {
   switch (result?.type) {
     case "put":
       return result.previous === null ? null : show(result.previous);
@@ -277,8 +278,8 @@ test("what a transaction reads and changes has limits", async () => {
     levels === 1
       ? txn({ success: [put("a", "1")] })
       : txn({ success: [{ type: "transaction", ...deep(levels - 1) }] });
-  await store.run(deep(4));
-  await assert.rejects(store.run(deep(5)), { code: "BATCH_TOO_LARGE" });
+  await store.run(deep(129));
+  await assert.rejects(store.run(deep(130)), { code: "BATCH_TOO_LARGE" });
   const many = Array.from({ length: 129 }, (_, n) => put(`k${n}`, ""));
   await assert.rejects(store.run({ success: many }), { code: "BATCH_TOO_LARGE" });
 });
@@ -510,11 +511,11 @@ test("a transaction whose response finds no memory is not reported as rejected",
   assert.deepEqual({ code, outcome }, { code: "OUTCOME_UNKNOWN", outcome: "unknown" });
 });
 
-test("a transaction can't delete more keys than every replica has memory for", async () => {
-  const flags = ["--limits.batchOperationsMax=10000", "--limits.rangeDeleteKeysMax=100000"];
-  await using store = await open(...flags);
-  const puts = Array.from({ length: 10_000 }, (_, n) => put(`a/${n}`, ""));
-  await store.run({ success: puts });
-  await store.run({ success: [put("a/x", "")] });
-  await assert.rejects(store.run({ success: [remove(under("a"))] }), { code: "RANGE_TOO_LARGE" });
+test("the ranges of a transaction share one limit, and a rejected one changes nothing", async () => {
+  await using store = await open("--limits.rangeDeleteKeysMax=3");
+  await store.run({ success: ["a/1", "a/2", "b/1", "b/2"].map((key) => put(key, "")) });
+  const both = store.run({ success: [remove(under("a")), remove(under("b"))] });
+  await assert.rejects(both, { code: "RANGE_TOO_LARGE" });
+  const success = [remove(one("a/2")), remove(under("a")), remove(under("a")), remove(one("b/1"))];
+  assert.deepEqual((await store.run({ success })).results.map(shown), [1, 1, 0, 1]);
 });

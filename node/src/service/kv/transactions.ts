@@ -9,46 +9,45 @@
  * queue per key and back off between attempts.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { LimitsConfig } from "../../config/index.ts";
 import {
   allComparisons,
   allOperations,
   allPuts,
-  type CommandFailure,
   type CommandResult,
+  type DeleteOperation,
   isRetriedByProposer,
-  type KvRecord,
-  leaseAfter,
-  type OperationResult,
-  type Outcome,
   type Revision,
-  rewrite,
-  type SeenKey,
-  type Transaction,
-  type TransactionLimits,
   type TransactionOperation,
   type TransactionPut,
+  toLogged,
   toRevision,
   transactionBytes,
+  WriteSet,
 } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
-import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
-import type { TaskQueue } from "../limits/scheduler.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import type { ReplicaPort, StaleLimit } from "../replica/port.ts";
-import { openValue, type Sealer } from "../sealer.ts";
 import { toOrder } from "../watch/changes.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
-import type { KeyOfRange } from "./keys.ts";
+import { type KeyOfRange, type ReadPorts, ReadView } from "./read-view.ts";
+import { rangeLimitsOf } from "./sizes.ts";
 import {
   type ClientTransaction,
   checkTransaction,
   permissionsForTransaction,
 } from "./transaction-request.ts";
-import { TransactionView, tooLarge } from "./transaction-view.ts";
+import {
+  Collector,
+  Evaluation,
+  type LazyResult,
+  leavesOf,
+  type OperationResult,
+  type Outcome,
+  type Path,
+} from "./transaction-results.ts";
 import { leasesOfOne, rejectionOf } from "./writes.ts";
 
 /**
@@ -96,22 +95,24 @@ export interface TransactionRequest extends ClientTransaction {
 }
 
 /** Which branch ran, and the results of its operations in order. */
-export interface TransactionResult extends Outcome<KeyOfRange> {
+export interface TransactionResult<Result = OperationResult> extends Outcome<Result> {
   /** Of all effects and all results. */
   readonly revision: Revision;
 }
 
-export interface TransactionsPorts {
-  readonly sealer: Sealer;
+export interface TransactionsPorts extends ReadPorts {
   readonly writer: IdempotentWriter;
   readonly quotas: Quotas;
   readonly leases: Leases;
-  readonly tasks: TaskQueue;
-  readonly memory: MemoryBudget;
-  readonly limits: LimitsConfig;
 }
 
-type Format<T> = (result: TransactionResult) => Promise<T>;
+/** How the results of a transaction become a response. */
+interface Responder<T> {
+  /** Whether it reads all results into memory, which limits their size. */
+  readonly collects: boolean;
+  respond(result: TransactionResult<LazyResult>, collector: Collector): Promise<T>;
+}
+
 type Decision = Extract<CommandResult, { readonly type: "transaction" }>;
 
 /** An authorized request. */
@@ -122,16 +123,31 @@ interface Call {
   readonly endsAtMs: number;
 }
 
+/** A transaction that can write. */
+interface Write extends Call {
+  readonly request: ClientTransaction;
+  /** Replaces a put that the caller may not make, so that it matters only if its branch runs. */
+  readonly authorize: (put: TransactionPut) => TransactionOperation;
+  /** Whether the results could be too large for the response. */
+  readonly mayOverflow: boolean;
+}
+
 /** What to do with a transaction, given this node's state. */
 type Plan =
   | { readonly type: "propose"; readonly command: Proposal }
   /** It changes nothing. That is the outcome only if this node's state is current. */
   | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
-  | { readonly type: "failed"; readonly code: CommandFailure }
+  | { readonly type: "tooLarge"; readonly error: ApiError }
   /** It depends on a quota, so it needs a current state. */
   | { readonly type: "catchUp" };
 
 const BACKOFF_MS_MAX = 50;
+/** Memory of a comparison or an operation while it runs. Its encoded form can be 100 times smaller. */
+const PART_BYTES = 1024;
+/** Up to this many parts are bounded by the number of requests alone. */
+const UNRESERVED_PARTS_MAX = 512;
+/** Deleted keys whose space a transaction can reuse under a quota. */
+const FREED_KEYS_MAX = 10_000;
 
 /** The caller with the time that is left. */
 function timed({ caller, endsAtMs }: Call): Caller {
@@ -145,7 +161,6 @@ function timed({ caller, endsAtMs }: Call): Caller {
 export class Transactions {
   readonly #gate: Gate;
   readonly #ports: TransactionsPorts;
-  readonly #limits: TransactionLimits;
   readonly #queues = new KeyQueues();
   /** Transactions that don't fit in the memory budget run here, one at a time. */
   readonly #overflow = new Semaphore(1);
@@ -153,8 +168,6 @@ export class Transactions {
   constructor(gate: Gate, ports: TransactionsPorts) {
     this.#gate = gate;
     this.#ports = ports;
-    const { pageBytesMax, valueBytesMax, rangeDeleteKeysMax } = ports.limits;
-    this.#limits = { keysMax: rangeDeleteKeysMax, bytesMax: pageBytesMax + valueBytesMax };
   }
 
   /**
@@ -166,50 +179,84 @@ export class Transactions {
    * @throws ApiError INVALID_BODY (it names no key), RANGE_TOO_LARGE, DEADLINE_EXCEEDED,
    * VALUE_UNREADABLE, or as `Keys.write`
    */
-  async run<T>(caller: Caller, request: TransactionRequest, format: Format<T>): Promise<T> {
-    checkTransaction(request, this.#ports.limits);
-    const permissions = permissionsForTransaction(request);
-    if (permissions.length === 0)
-      throw new ApiError("INVALID_BODY", "the transaction names no key");
-    const replica = this.#gate.authorize(caller, permissions);
-    const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
-    if (permissions.some(({ verb }) => verb === "write"))
-      return await this.#write(call, request, format);
-    await replica.catchUp({ revision: null, stale: request.stale ?? null }, caller.deadlineMs);
-    return await this.#withView(call, null, async (view) => {
-      const outcome = await this.#outcomeIn(view, request);
-      return await format(this.#toResult(outcome, view.revision));
+  run<T>(
+    caller: Caller,
+    request: TransactionRequest,
+    format: (result: TransactionResult) => Promise<T>,
+  ): Promise<T> {
+    return this.#run(caller, request, {
+      collects: true,
+      respond: async (result, collector) =>
+        await format({ revision: result.revision, ...(await collector.collect(result)) }),
     });
   }
 
-  async #write<T>(call: Call, request: ClientTransaction, format: Format<T>): Promise<T> {
+  /**
+   * Like `run`, but `format` reads the keys of the results itself, so they can have any size. It
+   * may be called again if it throws OVERLOADED. As in etcd, the transaction may name no key.
+   */
+  runLazily<T>(
+    caller: Caller,
+    request: TransactionRequest,
+    format: (result: TransactionResult<LazyResult>) => Promise<T>,
+  ): Promise<T> {
+    return this.#run(caller, request, { collects: false, respond: format });
+  }
+
+  async #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
+    const { limits, memory } = this.#ports;
+    const parts = checkTransaction(request, limits);
+    const permissions = permissionsForTransaction(request);
+    if (permissions.length === 0 && responder.collects)
+      throw new ApiError("INVALID_BODY", "the transaction names no key");
+    const replica =
+      permissions.length === 0
+        ? this.#gate.authorizeNoKeys(caller)
+        : this.#gate.authorize(caller, permissions);
+    const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
+    const partsBytes = parts > UNRESERVED_PARTS_MAX ? parts * PART_BYTES : 0;
+    if (partsBytes > 0) memory.uploads.reserve(caller.identity, partsBytes);
+    try {
+      if (permissions.some(({ verb }) => verb === "write"))
+        return await this.#write(call, request, responder);
+      await replica.catchUp({ revision: null, stale: request.stale ?? null }, caller.deadlineMs);
+      return await this.#evaluate(call, null, async (evaluation, collector) => {
+        const outcome = await evaluation.resultsOf(await evaluation.pathOf(request), null);
+        const revision = await evaluation.view.revision();
+        return await responder.respond({ revision, ...outcome }, collector);
+      });
+    } finally {
+      memory.uploads.release(caller.identity, partsBytes);
+    }
+  }
+
+  async #write<T>(call: Call, request: ClientTransaction, responder: Responder<T>): Promise<T> {
     const leases = allPuts(request).flatMap(leasesOfOne);
     const denied = await this.#ports.leases.findDenied(call.caller, leases);
-    // A lease matters only if its put runs.
-    const allowed = rewrite(request, {
-      comparison: (one) => one,
-      put: (put) => (leasesOfOne(put).some(({ lease }) => denied.has(lease)) ? LEASE_DENIED : put),
+    const { result, isRepeated } = await this.#commit({
+      ...call,
+      request,
+      authorize: (put) => (leasesOfOne(put).some(({ lease }) => denied.has(lease)) ? LEASE_DENIED : put),
+      mayOverflow: responder.collects && returnsSeveralValues(request),
     });
-    const { result, isRepeated } = await this.#commit(call, allowed);
     if (result.type === "transaction") {
-      const response = this.#respond(call, { request, decision: result }, format);
+      const response = this.#respond(call, { request, decision: result }, responder);
       return await response.catch((error: unknown) => {
         throw responseError(error, result, isRepeated);
       });
     }
     if (result.type !== "failed") throw new Error(`a transaction returned a ${result.type} result`);
-    if (result.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
     const denials = result.code === "LEASE_NOT_FOUND" ? [...denied.values()] : [];
     throw denials[0] ?? rejectionOf(result.code, result.revision, result.current);
   }
 
-  async #commit(call: Call, request: ClientTransaction): Promise<Proposed> {
-    const compared = allComparisons(request).flatMap(({ target, range }) =>
+  async #commit(call: Write): Promise<Proposed> {
+    const compared = allComparisons(call.request).flatMap(({ target, range }) =>
       target === "value" ? toOrder(range.start) : [],
     );
     for (let isCurrent = false; ; isCurrent = true) {
       const { deadlineMs } = timed(call);
-      const attempt = (): Promise<Proposed | Plan> => this.#attempt(call, request, isCurrent);
+      const attempt = (): Promise<Proposed | Plan> => this.#attempt(call, isCurrent);
       const outcome = await (compared.length === 0
         ? attempt()
         : this.#queues.run(compared, deadlineMs, attempt));
@@ -217,22 +264,20 @@ export class Transactions {
       if ("result" in outcome) return outcome;
       if (isCurrent && outcome.type === "readOnly")
         return await this.#recordReadOnly(call, outcome);
-      if (isCurrent && outcome.type === "failed")
-        return await this.#recordFailure(call, outcome.code);
+      if (isCurrent && outcome.type === "tooLarge")
+        return await this.#recordTooLarge(call, outcome.error);
       await call.replica.readBarrier(timed(call).deadlineMs);
     }
   }
 
   /** Proposes until an entry doesn't conflict. Returns the plan if there is nothing to propose. */
-  async #attempt(
-    call: Call,
-    request: ClientTransaction,
-    wasCurrent: boolean,
-  ): Promise<Proposed | Plan> {
+  async #attempt(call: Write, wasCurrent: boolean): Promise<Proposed | Plan> {
     for (let conflicts = 0; ; conflicts += 1) {
       // This node has applied its rejected entry, and so everything before that.
       const isCurrent = wasCurrent || conflicts > 0;
-      const plan = await this.#withView(call, null, (view) => this.#plan(view, request, isCurrent));
+      const plan = await this.#evaluate(call, null, (evaluation, collector) =>
+        this.#plan(call, { evaluation, collector }, isCurrent),
+      );
       if (plan.type !== "propose") return plan;
       const proposed = await this.#ports.writer.propose(call.replica, timed(call), plan.command);
       const { result } = proposed;
@@ -248,63 +293,72 @@ export class Transactions {
   }
 
   async #plan(
-    view: TransactionView,
-    request: ClientTransaction,
+    { request, authorize, mayOverflow }: Write,
+    { evaluation, collector }: { readonly evaluation: Evaluation; readonly collector: Collector },
     isCurrent: boolean,
   ): Promise<Plan> {
-    const sealed = await this.#seal(view, await view.compareValues(request));
-    const entry = rewrite(sealed, { comparison: (one) => one, omits: isScan });
-    const command = { type: "transaction", ...entry, ...this.#limits } as const;
-    const isNearQuota = !this.#ports.quotas.fitsWithoutReplacing(command);
-    if (isNearQuota && !isCurrent) return { type: "catchUp" };
-    const comparesValues = allComparisons(request).some(({ target }) => target === "value");
-    if (!(isNearQuota || comparesValues)) {
-      // Find out now, while nothing has changed, whether the response would be too large.
-      const scanned = allOperations(sealed).some(isScan) ? await view.evaluate(sealed) : null;
-      const isTooLarge = scanned?.type === "failed" && scanned.code === "RANGE_TOO_LARGE";
-      return isTooLarge ? scanned : { type: "propose", command };
+    const { limits, quotas } = this.#ports;
+    for (const one of allComparisons(request)) {
+      if (one.target === "value") await evaluation.compareValues(one);
     }
-    const dryRun = await view.evaluate(sealed);
-    if (dryRun.type === "failed") return dryRun;
-    const { writes, succeeded } = dryRun;
-    if (writes.length === 0) return { type: "readOnly", revision: view.revision, succeeded };
-    if (!isNearQuota) return { type: "propose", command };
-    // Only what this run writes counts against the quota, so no other put may take effect.
-    const counted = new Set(writes.map(({ put }) => put));
-    const limited = rewrite(entry, {
-      comparison: (one) => one,
-      put: (put) => (counted.has(put) ? put : { type: "reject", code: "CONFLICT" }),
+    const sealed = await this.#seal(allPuts(request), evaluation.view, collector);
+    const toCommand = (isAllowed: (put: TransactionPut) => boolean) => ({
+      type: "transaction" as const,
+      ...rangeLimitsOf(limits),
+      ...toLogged(request, {
+        comparison: (one) => (one.target === "value" ? lookUp(evaluation.compared, one) : one),
+        put: (put) => (isAllowed(put) ? authorize(lookUp(sealed, put)) : UNEXPECTED_PUT),
+        range: ({ revision }) => (revision === undefined ? null : { type: "range", revision }),
+      }),
     });
-    const deletes = writes.flatMap(({ key, put }) => (put ? [] : { type: "delete" as const, key }));
-    return { type: "propose", command: { ...command, ...limited, expectedDeletes: deletes } };
-  }
-
-  /** Encrypts the values of all branches. @throws ApiError RANGE_TOO_LARGE */
-  async #seal(view: TransactionView, transaction: Transaction): Promise<Transaction> {
-    const { sealer, tasks, limits } = this.#ports;
-    const puts = allPuts(transaction);
-    let bytes = transactionBytes(transaction);
-    const kept = new Map<TransactionPut, KvRecord>();
-    for (const put of puts) {
-      const record = put.keepsValue && bytes <= limits.bodyBytesMax && (await view.get(put.key));
-      if (!record) continue;
-      kept.set(put, record);
-      bytes += record.value.length;
-    }
-    if (bytes > limits.bodyBytesMax) {
+    const command = toCommand(() => true);
+    if (transactionBytes(command) > limits.bodyBytesMax) {
       const why = `the transaction has more than ${limits.bodyBytesMax} bytes of keys and values`;
       throw new ApiError("RANGE_TOO_LARGE", why);
     }
+    const isNearQuota = !quotas.fitsWithoutReplacing(command);
+    if (isNearQuota && !isCurrent) return { type: "catchUp" };
+    const dependsOnState = isNearQuota || evaluation.compared.size > 0;
+    if (!(dependsOnState || mayOverflow)) return { type: "propose", command };
+    const path = await evaluation.pathOf(request);
+    const error = mayOverflow ? await findOverflow(path, evaluation, collector) : null;
+    if (error !== null) return { type: "tooLarge", error };
+    const leaves = leavesOf(path);
+    if (dependsOnState && leaves.every((one) => one.type === "range" && !one.revision)) {
+      const revision = await evaluation.view.revision();
+      return { type: "readOnly", revision, succeeded: path.succeeded };
+    }
+    if (!isNearQuota) return { type: "propose", command };
+    // Only what this run writes counts against the quota, so no other put may take effect.
+    const counted = new Set(leaves);
+    const expectedDeletes = await deletesOf(path, evaluation.view);
+    return {
+      type: "propose",
+      command: { ...toCommand((put) => counted.has(put)), expectedDeletes },
+    };
+  }
+
+  /** Encrypts the values of puts. @throws ApiError as `Collector.hold` for the values they keep */
+  async #seal(
+    puts: readonly TransactionPut[],
+    view: ReadView,
+    collector: Collector,
+  ): Promise<ReadonlyMap<TransactionPut, TransactionPut>> {
+    const { sealer, tasks } = this.#ports;
+    const kept = new Map<TransactionPut, KeyOfRange>();
+    for (const put of puts) {
+      const row = put.keepsValue ? await view.get(put.key, false) : undefined;
+      if (row === undefined) continue;
+      collector.hold([row]);
+      kept.set(put, row);
+    }
     const sealed = new Map<TransactionPut, TransactionPut>();
     await tasks.map(puts, (put) => {
-      const record = kept.get(put);
-      const value = sealer.seal(
-        put.key,
-        record ? openValue(sealer, put.key, record.value) : put.value,
-      );
-      sealed.set(put, { ...put, value, ...(record && { valueRevision: record.modRevision }) });
+      const row = kept.get(put);
+      const value = sealer.seal(put.key, row ? row.value() : put.value);
+      sealed.set(put, { ...put, value, ...(row && { valueRevision: row.metadata.modRevision }) });
     });
-    return rewrite(transaction, { comparison: (one) => one, put: (put) => sealed.get(put) ?? put });
+    return sealed;
   }
 
   /** With an idempotency key, no later attempt of the request may write where this one didn't. */
@@ -323,106 +377,98 @@ export class Transactions {
   }
 
   /** An earlier attempt of the request may have caused the failure: then its result counts. */
-  async #recordFailure(call: Call, code: CommandFailure): Promise<Proposed> {
-    const earlier = await this.#ports.writer.reject(call.replica, timed(call), code);
-    const none = toRevision(0);
-    const result = earlier ?? { type: "failed", code, revision: none, current: none };
-    return { result, isRepeated: earlier !== null };
+  async #recordTooLarge(call: Call, error: ApiError): Promise<Proposed> {
+    const result = await this.#ports.writer.reject(call.replica, timed(call), "RANGE_TOO_LARGE");
+    if (result === null) throw error;
+    return { result, isRepeated: true };
   }
 
-  async #respond<T>(
+  #respond<T>(
     call: Call,
     { request, decision }: { readonly request: ClientTransaction; readonly decision: Decision },
-    format: Format<T>,
+    responder: Responder<T>,
   ): Promise<T> {
     const { revision, succeeded, changes } = decision;
-    const success = succeeded ? request.success : request.failure;
     // However busy this node is, a committed transaction gets its response. A contender that gets
     // an error instead leaves its key in the lock's queue. Admission bounds how many wait here.
     const endsAtMs = Number.POSITIVE_INFINITY;
     const before = toRevision(changes > 0 ? revision - 1 : revision);
-    return await this.#withView({ ...call, endsAtMs }, before, async (view) => {
-      const { results } = await this.#outcomeIn(view, { comparisons: [], success, failure: [] });
-      return await format(this.#toResult({ succeeded, results }, revision));
+    return this.#evaluate({ ...call, endsAtMs }, before, async (evaluation, collector) => {
+      const path = await evaluation.pathOf(request, succeeded);
+      const outcome = await evaluation.resultsOf(path, changes);
+      return await responder.respond({ revision, ...outcome }, collector);
     });
   }
 
-  async #outcomeIn(
-    view: TransactionView,
-    transaction: ClientTransaction,
-  ): Promise<Outcome<SeenKey<KvRecord>>> {
-    const evaluated = await view.evaluate(await view.compareValues(transaction));
-    if (evaluated.type === "done") return evaluated;
-    if (evaluated.code === "RANGE_TOO_LARGE") throw tooLarge(this.#limits);
-    throw rejectionOf(evaluated.code, view.revision);
-  }
-
-  /** Runs `use` with a view. If memory is short, it queues and runs `use` again. */
-  async #withView<T>(
+  /** Runs `use` at a revision (null: the latest). If memory is short, it queues and runs again. */
+  async #evaluate<T>(
     { caller, replica, endsAtMs }: Call,
     revision: Revision | null,
-    use: (view: TransactionView) => Promise<T>,
+    use: (evaluation: Evaluation, collector: Collector) => Promise<T>,
   ): Promise<T> {
-    const { sealer, tasks, memory } = this.#ports;
-    const client = caller.identity;
-    const ports = { replica, sealer, tasks, memory, client, limits: this.#limits, endsAtMs };
+    const reader = { replica, client: caller.identity, waitMs: endsAtMs - performance.now() };
     const run = async (mayOverdraw: boolean): Promise<T> => {
-      using view = new TransactionView({ ...ports, mayOverdraw }, revision);
-      return await use(view);
+      const view = new ReadView(this.#ports, reader, { revision, window: "retained" });
+      using collector = new Collector(view, mayOverdraw);
+      return await use(new Evaluation(view, endsAtMs), collector);
     };
     try {
       return await run(false);
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "OVERLOADED")) throw error;
-      return await this.#overflow.run(client, endsAtMs - performance.now(), () => run(true));
+      return await this.#overflow.run(reader.client, endsAtMs - performance.now(), () => run(true));
     }
   }
-
-  #toResult(outcome: Outcome<SeenKey<KvRecord>>, revision: Revision): TransactionResult {
-    const { sealer } = this.#ports;
-    const toKey = (seen: SeenKey<KvRecord>): KeyOfRange => {
-      const { key } = seen;
-      const open = ({ value }: KvRecord): Uint8Array => openValue(sealer, key, value);
-      if ("record" in seen) return { key, metadata: seen.record, value: () => open(seen.record) };
-      const { put, previous } = seen;
-      const metadata = {
-        modRevision: revision,
-        createRevision: previous?.createRevision ?? revision,
-        version: (previous?.version ?? 0) + 1,
-        lease: leaseAfter(put, previous ?? undefined),
-      };
-      return {
-        key,
-        metadata,
-        value: () => (put.keepsValue && previous ? open(previous) : put.value),
-      };
-    };
-    const { succeeded, results } = outcome;
-    return { revision, succeeded, results: results.map((result) => mapKeys(result, toKey)) };
-  }
-}
-
-/** A read of a range. It stays out of the log: it would hold up the writer of every replica. */
-function isScan(operation: TransactionOperation): boolean {
-  return operation.type === "range" && operation.range.end !== null;
 }
 
 const LEASE_DENIED = { type: "reject", code: "LEASE_NOT_FOUND" } as const;
+const UNEXPECTED_PUT = { type: "reject", code: "CONFLICT" } as const;
 
-function mapKeys<From, To>(
-  result: OperationResult<From>,
-  map: (key: From) => To,
-): OperationResult<To> {
-  switch (result.type) {
-    case "put":
-      return { ...result, previous: result.previous === null ? null : map(result.previous) };
-    case "delete":
-      return { ...result, previous: result.previous.map(map) };
-    case "range":
-      return { ...result, keys: result.keys.map(map) };
-    case "transaction":
-      return { ...result, results: result.results.map((one) => mapKeys(one, map)) };
+function lookUp<K, V>(prepared: ReadonlyMap<K, V>, part: K): V {
+  const value = prepared.get(part);
+  if (value === undefined) throw new Error("a part of a transaction wasn't prepared for the log");
+  return value;
+}
+
+/** A single value always fits in a response. */
+function returnsSeveralValues(request: ClientTransaction): boolean {
+  const returning = allOperations(request).filter(
+    (one) => one.type === "range" || ("returnsPrevious" in one && one.returnsPrevious),
+  );
+  return returning.length > 1 || returning.some((one) => "range" in one && one.range.end !== null);
+}
+
+/** Finds out whether the results would be too large, while nothing has changed yet. */
+async function findOverflow(
+  path: Path,
+  evaluation: Evaluation,
+  collector: Collector,
+): Promise<ApiError | null> {
+  try {
+    await collector.collect(await evaluation.resultsOf(path, null));
+    return null;
+  } catch (error) {
+    if (error instanceof ApiError && error.code === "RANGE_TOO_LARGE") return error;
+    throw error;
   }
+}
+
+/** The keys that a path deletes, or the first of them if they're many. */
+async function deletesOf(path: Path, view: ReadView): Promise<readonly DeleteOperation[]> {
+  const written = new WriteSet();
+  const ranges = leavesOf(path).flatMap((one) =>
+    one.type === "delete" ? (written.delete(one.range) ?? []) : [],
+  );
+  const deletes: DeleteOperation[] = [];
+  let bytesLeft = view.ports.limits.pageBytesMax;
+  for (const range of ranges) {
+    for await (const rows of view.scan({ range, keysOnly: true }, (rows) => rows)) {
+      for (const { key } of rows) deletes.push({ type: "delete", key });
+      bytesLeft -= rows.reduce((sum, { key }) => sum + key.length, 0);
+      if (deletes.length >= FREED_KEYS_MAX || bytesLeft <= 0) return deletes;
+    }
+  }
+  return deletes;
 }
 
 /** An error after the commit must not read as if nothing had changed. */

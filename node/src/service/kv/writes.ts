@@ -153,8 +153,13 @@ export function rejectionOf(
       const now = current === 0 ? "the key does not exist" : `the key has modRevision ${current}`;
       return new ApiError(code, `the condition did not hold: ${now}`, { revision: current });
     }
-    case "RANGE_TOO_LARGE":
-      return new ApiError(code, "the range is too large for one delete; delete it page by page");
+    case "RANGE_TOO_LARGE": {
+      const limit = "limits.rangeDeleteKeysMax, or a sixteenth of the node's memory";
+      return new ApiError(
+        code,
+        `the keys to delete or compare exceed ${limit}; nothing was changed`,
+      );
+    }
     case "CONFLICT":
       return new ApiError(
         "OVERLOADED",

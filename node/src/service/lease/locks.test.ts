@@ -88,7 +88,12 @@ test("no waiter gets the lock when all keys of the queue are deleted", async () 
   await store.lock(10n);
   const lost = [11n, 12n].map((id) => assert.rejects(store.lock(id), { code: "LEASE_NOT_FOUND" }));
   await store.waiting(2);
-  const range = { start: Buffer.from("job/"), end: Buffer.from("job0"), keysMax: 9 };
+  const range = {
+    start: Buffer.from("job/"),
+    end: Buffer.from("job0"),
+    keysMax: 9,
+    bytesMax: 2 ** 24,
+  };
   await store.service.keys.write(store.caller, { type: "deleteRange", ...range });
   await Promise.all(lost);
 });

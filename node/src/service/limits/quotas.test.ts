@@ -60,7 +60,13 @@ test("a write that frees space or needs none is allowed, even above the quota", 
   const { quotas, hold } = quotasOver({ "a/1": "12", "a/2": "3" }, [{ keys: 2, bytes: 9 }]);
   quotas.follow([{ prefix: "a/", keys: 1, bytes: 3 }]);
   await hold({ type: "delete", key: bytes("a/1"), condition: { type: "none" } });
-  await hold({ type: "deleteRange", start: bytes("a"), end: bytes("b"), keysMax: 9 });
+  await hold({
+    type: "deleteRange",
+    start: bytes("a"),
+    end: bytes("b"),
+    keysMax: 9,
+    bytesMax: 2 ** 24,
+  });
   await hold(lone("a/1", "xy"));
   await assert.rejects(
     hold(lone("a/1", "xyz")),

@@ -77,6 +77,8 @@ export class LocalReplica implements ReplicaPort {
   }
 
   scan(request: ScanRequest): Promise<ScanResult> {
+    const { window, revision } = request;
+    if (window === "retained" && revision !== null) this.driver.touchHistory(revision);
     return this.driver.reader.scan(request);
   }
 

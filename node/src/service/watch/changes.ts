@@ -1,7 +1,7 @@
 /** The events of a watch. Their values are read and decrypted only when an encoder needs them. */
 import { type EventPosition, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { KeyOfRange } from "../kv/keys.ts";
+import type { KeyOfRange } from "../kv/read-view.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 

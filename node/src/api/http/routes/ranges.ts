@@ -8,7 +8,13 @@ import {
   prefixEnd,
 } from "@kvcluster/protocol";
 import Type from "typebox";
-import { ApiError, type KeyOfRange, keyToJson, type RangePage } from "../../../service/index.ts";
+import {
+  ApiError,
+  type KeyOfRange,
+  keyToJson,
+  type RangePage,
+  rangeLimitsOf,
+} from "../../../service/index.ts";
 import {
   type ContinuePoint,
   decodeContinue,
@@ -184,7 +190,7 @@ async function respondToDeleteRange({
   const { revision, count } = await service.keys.write(caller, {
     type: "deleteRange",
     ...readRangeToDelete(query),
-    keysMax: limits.rangeDeleteKeysMax,
+    ...rangeLimitsOf(limits),
   });
   return jsonResponse({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
 }

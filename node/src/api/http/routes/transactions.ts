@@ -15,7 +15,7 @@ import {
   transactionRequestSchema,
   transactionResponseSchema,
 } from "@kvcluster/protocol";
-import type { DeleteOperation, OperationResult, PutOperation } from "../../../kv/index.ts";
+import type { DeleteOperation, PutOperation } from "../../../kv/index.ts";
 import {
   ApiError,
   batchTooLarge,
@@ -24,6 +24,7 @@ import {
   type ClientTransaction,
   type KeyOfRange,
   type KeyRange,
+  type OperationResult,
 } from "../../../service/index.ts";
 import { idempotencyHeaders } from "../request/idempotency.ts";
 import { decodeBase64, keyFromJson } from "../request/keys.ts";
@@ -77,7 +78,9 @@ function toRange(json: JsonRange, where: string): KeyRange {
   if (given === 0) return { start, end: null };
   if (end === "" || endBase64 === "") return { start, end: new Uint8Array(0) };
   const key = end === undefined ? { keyBase64: endBase64 ?? "" } : { key: end };
-  return { start, end: keyFromJson(key, `${where}, end`) };
+  const range = { start, end: keyFromJson(key, `${where}, end`) };
+  if (Buffer.compare(range.start, range.end) < 0) return range;
+  throw new ApiError("INVALID_KEY", "a range is empty: its start must be before its end");
 }
 
 function toBytes(base64: string, where: string): Uint8Array {
@@ -143,7 +146,7 @@ function toTransaction(json: TransactionRequest, where: string): ClientTransacti
 }
 
 function toResult(
-  result: OperationResult<KeyOfRange>,
+  result: OperationResult,
   operation: ClientOperation | undefined,
 ): Lazy<TransactionStepResult> {
   const items = (keys: readonly KeyOfRange[], keysOnly = false): readonly (() => ListItem)[] =>
@@ -215,7 +218,7 @@ export const transactionRoutes: readonly Route[] = [
     url: "/v1/txn",
     access: "token",
     partsLimit: ({ batchOperationsMax }) => ({
-      // As many operations as the service accepts, at all levels of nesting.
+      // Four times the operations of a batch, at all levels of nesting.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
       tooMany: () => batchTooLarge(batchOperationsMax),
     }),

@@ -1,0 +1,137 @@
+/**
+ * Builds a response whose lists can have any length, within the memory budget.
+ *
+ * A gRPC message starts with its length, so all of it is encoded before the first byte is sent. A
+ * list that doesn't fit in memory is only measured then, and encoded again while it's sent. This
+ * relies on a property of protobuf: concatenated messages decode as one, with the lists of all.
+ */
+import { ApiError } from "../../service/index.ts";
+import { type Call, type Messages, SMALL_RESPONSE_BYTES } from "./method.ts";
+import { hasLeft } from "./status.ts";
+
+/** Encodes a list piece by piece. Every call must yield the same bytes. */
+type Encode = () => AsyncIterable<Uint8Array>;
+
+/** An encoded message, or some of its fields. */
+export type Encoded = readonly (
+  | Uint8Array
+  | { readonly length: number; readonly encode: Encode }
+)[];
+
+/** One response can keep this part of the memory budget. */
+const BUDGET_DIVISOR = 8;
+/** The limit of protobuf and of etcd. */
+const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
+const LENGTH_DELIMITED = 2;
+
+function lengthOf(encoded: Encoded): number {
+  return encoded.reduce((sum, { length }) => sum + length, 0);
+}
+
+/** Encodes a message as a field of another one. @param field its number, below 16 */
+export function embed(field: number, message: Encoded): Encoded {
+  const prefix = [field * 8 + LENGTH_DELIMITED];
+  let rest = lengthOf(message);
+  for (; rest >= 128; rest = Math.floor(rest / 128)) prefix.push(128 + (rest % 128));
+  return [Uint8Array.of(...prefix, rest), ...message];
+}
+
+/** The response of one call. Call `list` for each list, then `finish`, then `send`. */
+export class LargeResponse {
+  readonly #call: Call;
+  #message: Encoded = [];
+  #keptBytes = 0;
+  #heldBytes = 0;
+  #listedBytes = 0;
+  /** The largest piece of the lists that are encoded again. */
+  #pieceBytesMax = 0;
+
+  constructor(call: Call) {
+    this.#call = call;
+  }
+
+  /** Encodes a list, and keeps it if there's memory. @throws ApiError RANGE_TOO_LARGE */
+  async list(encode: Encode): Promise<Encoded> {
+    const earlierBytes = this.#keptBytes;
+    let kept: Uint8Array[] | null = [];
+    let [length, pieceBytesMax] = [0, 0];
+    for await (const piece of encode()) {
+      if (this.#call.client.destroyed) throw hasLeft();
+      if (piece.length === 0) continue;
+      length += piece.length;
+      if (this.#listedBytes + length > MESSAGE_BYTES_MAX) throw tooLarge();
+      pieceBytesMax = Math.max(pieceBytesMax, piece.length);
+      if (kept !== null && this.#tryKeep(earlierBytes + length)) kept.push(piece);
+      else {
+        kept = null;
+        this.#keep(earlierBytes);
+      }
+    }
+    this.#listedBytes += length;
+    if (kept !== null) return kept;
+    this.#pieceBytesMax = Math.max(this.#pieceBytesMax, pieceBytesMax);
+    return [{ length, encode }];
+  }
+
+  /** Reserves the memory for sending the message. @throws ApiError OVERLOADED */
+  finish(message: Encoded): this {
+    this.#message = message;
+    this.#keep(lengthOf(message.filter(isBytes)) + this.#pieceBytesMax);
+    return this;
+  }
+
+  /** Frees the memory of a response that won't be sent. */
+  discard(): void {
+    this.#keep(0);
+  }
+
+  /** Resolves when the client has read all but the end. A failure resets the stream. */
+  async send(messages: Messages): Promise<void> {
+    const message = this.#message;
+    const length = lengthOf(message);
+    if (length <= SMALL_RESPONSE_BYTES && message.every(isBytes)) {
+      return await messages.send(Buffer.concat(message));
+    }
+    const { client } = this.#call;
+    client.beginMessage(length);
+    try {
+      for (const part of message) {
+        for await (const piece of isBytes(part) ? [part] : part.encode()) {
+          if (client.destroyed) throw hasLeft();
+          if (piece.length > 0) await client.write(piece);
+        }
+      }
+    } catch (error) {
+      // A status can't follow half a message.
+      client.destroy();
+      throw error;
+    }
+  }
+
+  #tryKeep(bytes: number): boolean {
+    if (bytes > this.#call.limits.memoryBudgetBytes / BUDGET_DIVISOR) return false;
+    try {
+      this.#keep(bytes);
+      return true;
+    } catch (error) {
+      if (error instanceof ApiError && error.code === "OVERLOADED") return false;
+      throw error;
+    }
+  }
+
+  #keep(bytes: number): void {
+    const heldBytes = bytes <= SMALL_RESPONSE_BYTES ? 0 : bytes;
+    if (heldBytes > this.#heldBytes) this.#call.hold(heldBytes - this.#heldBytes);
+    else this.#call.release(this.#heldBytes - heldBytes);
+    this.#heldBytes = heldBytes;
+    this.#keptBytes = bytes;
+  }
+}
+
+function isBytes(part: Encoded[number]): part is Uint8Array {
+  return part instanceof Uint8Array;
+}
+
+function tooLarge(): ApiError {
+  return new ApiError("RANGE_TOO_LARGE", "the response exceeds the 2 GiB of a gRPC message");
+}

@@ -1,0 +1,63 @@
+/**
+ * Bounds the ranges that one command compares and deletes. Every replica reads their keys in its
+ * writer thread, and writes the deletions in one batch.
+ */
+import { type KeySpan, NO_LEASE, type RangeLimits, type StoredRecord } from "../types.ts";
+import { isEmptySpan } from "../write-set.ts";
+import type { StateView } from "./state.ts";
+
+/** Bytes of a row beside its key. */
+const ROW_BYTES = 24;
+
+/** The existing keys of a span, in order. */
+export function rowsIn(view: StateView, span: KeySpan): ReturnType<StateView["range"]> {
+  const { start, end } = span;
+  if (end !== null) return isEmptySpan(span) ? [] : view.range(start, end);
+  const record = view.get(start);
+  return record === undefined ? [] : [{ key: start, record }];
+}
+
+/**
+ * What deleting a key adds to its command's batch: the event, the deletion, and a row each for a
+ * lease and a detached value. The old record doesn't count, because it's written ahead of the batch
+ * (mvcc/write/pending-effects.ts).
+ */
+function deletionBytes(key: Uint8Array, { lease, value }: StoredRecord): number {
+  return (2 + Number(lease !== NO_LEASE) + Number(value === null)) * (key.length + ROW_BYTES);
+}
+
+/** The most that deleting a key can add to a batch, whatever its record is. */
+export function deletionBytesMax(key: Uint8Array): number {
+  return 4 * (key.length + ROW_BYTES);
+}
+
+export class RangeBudget {
+  #keysLeft: number;
+  #bytesLeft: number;
+
+  constructor({ keysMax, bytesMax }: RangeLimits) {
+    this.#keysLeft = keysMax;
+    this.#bytesLeft = bytesMax;
+  }
+
+  /** Charges one key that is read. Returns false if that exceeds the budget. */
+  read(): boolean {
+    this.#keysLeft -= 1;
+    return this.#keysLeft >= 0;
+  }
+
+  /** Charges a stored value that is written again. Returns false if that exceeds the budget. */
+  copy(value: Uint8Array): boolean {
+    this.#bytesLeft -= value.length;
+    return this.#bytesLeft >= 0;
+  }
+
+  /** Charges the deletion of a span. Returns false as soon as that exceeds the budget. */
+  delete(view: StateView, span: KeySpan): boolean {
+    for (const { key, record } of rowsIn(view, span)) {
+      this.#bytesLeft -= deletionBytes(key, record);
+      if (!this.read() || this.#bytesLeft < 0) return false;
+    }
+    return true;
+  }
+}

@@ -1,0 +1,207 @@
+/**
+ * The store at one revision, like etcd's `mvcc.ReadView`. It reads a range of any size page by page
+ * and holds nothing in between, so it needs no closing.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { LRUCache } from "lru-cache";
+import type { LimitsConfig } from "../../config/index.ts";
+import { isEmptySpan, nextKey, type RecordMetadata, type Revision } from "../../kv/index.ts";
+import type { HistoryWindow, KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
+import type { Identity, KeyRange } from "../authorization.ts";
+import type { MemoryBudget } from "../limits/memory-budget.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import type { ReplicaPort } from "../replica/port.ts";
+import { openValue, type Sealer } from "../sealer.ts";
+import { rejectionOf } from "./writes.ts";
+
+/** An existing key. Its value is decrypted on demand. */
+export interface StoredKey {
+  readonly metadata: RecordMetadata;
+  /** @throws ApiError VALUE_UNREADABLE */
+  readonly value: () => Uint8Array;
+}
+
+/** A row of a page. */
+export interface KeyOfRange extends StoredKey {
+  readonly key: Uint8Array;
+}
+
+/** A key that a view has read. */
+export interface Row extends KeyOfRange {
+  /** Size of the value in memory. 0 if it wasn't read. */
+  readonly valueBytes: number;
+}
+
+export function toRow(sealer: Sealer, { key, record }: KeyValue): Row {
+  const value = (): Uint8Array => openValue(sealer, key, record.value);
+  return { key, metadata: record, value, valueBytes: record.value.length };
+}
+
+/** Estimates the memory of a row. Its objects take more than a short key and value do. */
+export function rowBytes({ key, valueBytes }: Row): number {
+  return key.length + valueBytes + 512;
+}
+
+/** By revision and end of a range: the number of its keys from `start` on. */
+export type CountCache = LRUCache<string, { readonly start: Uint8Array; readonly keys: number }>;
+
+/** Creates the cache for the lists that a node's clients are reading. */
+export function createCountCache(): CountCache {
+  return new LRUCache({ max: 256 });
+}
+
+/** What all views of a node share. */
+export interface ReadPorts {
+  readonly sealer: Sealer;
+  readonly tasks: TaskQueue;
+  readonly memory: MemoryBudget;
+  readonly limits: LimitsConfig;
+  readonly counts: CountCache;
+}
+
+/** The request that a view reads for. */
+export interface Reader {
+  readonly replica: ReplicaPort;
+  readonly client: Identity | null;
+  /** How long each page may wait for other clients' pages, in ms. */
+  readonly waitMs: number;
+}
+
+export interface Scan {
+  readonly range: KeyRange;
+  readonly keysOnly: boolean;
+  /** Maximum number of rows. Default: all. */
+  readonly limit?: number;
+}
+
+/** Processes a page while it counts against the memory budget. `more`: the range continues. */
+export type Visit<T> = (rows: readonly Row[], more: boolean) => T;
+
+/** Smaller than the pages of the HTTP API, because a slow client holds one for a long time. */
+export const PAGE_BYTES_MAX: number = 1024 * 1024;
+const NO_BYTES = new Uint8Array(0);
+
+/** Every read can throw ApiError REVISION_COMPACTED, REVISION_IN_FUTURE or DEADLINE_EXCEEDED. */
+export class ReadView {
+  readonly ports: ReadPorts;
+  readonly reader: Reader;
+  #revision: Revision | null;
+  #window: HistoryWindow;
+
+  /**
+   * @param at its revision; null: the latest one at the first read. The window applies to the first
+   * read only, so a later compaction doesn't interrupt the request.
+   */
+  constructor(
+    ports: ReadPorts,
+    reader: Reader,
+    at: { readonly revision: Revision | null; readonly window: HistoryWindow },
+  ) {
+    this.ports = ports;
+    this.reader = reader;
+    this.#revision = at.revision;
+    this.#window = at.window;
+  }
+
+  /** Returns the revision. Before the first read, this picks or checks it. */
+  async revision(): Promise<Revision> {
+    // The empty key never exists. The replica's summary could lag behind earlier reads.
+    while (this.#revision === null || this.#window === "visible") await this.get(NO_BYTES, true);
+    return this.#revision;
+  }
+
+  /** Reads one key. */
+  async get(key: Uint8Array, keysOnly: boolean): Promise<Row | undefined> {
+    const result = await this.reader.replica.getAt(key, this.#revision, this.#window);
+    if (result.type === "failed") throw rejectionOf(result.code, result.revision);
+    this.#pin(result.revision);
+    if (result.type === "absent") return undefined;
+    const record = keysOnly ? { ...result.record, value: NO_BYTES } : result.record;
+    return toRow(this.ports.sealer, { key, record });
+  }
+
+  /** Reads a range in key order, and yields what `visit` makes of each page: of one at least. */
+  async *scan<T>(scan: Scan, visit: Visit<T>): AsyncGenerator<T, void, void> {
+    const { range, keysOnly } = scan;
+    const { end } = range;
+    if (end === null || isEmptySpan(range)) {
+      const row = await this.get(end === null ? range.start : NO_BYTES, keysOnly);
+      yield visit(row === undefined ? [] : [row], false);
+      return;
+    }
+    const { sealer, tasks, limits } = this.ports;
+    let left = scan.limit ?? Number.POSITIVE_INFINITY;
+    for (let start: Uint8Array | null = range.start; start !== null && left > 0; ) {
+      const limit = Math.min(left, limits.pageItemsMax);
+      yield await this.#page({ start, end, limit, keysOnly, countMax: 0 }, ({ rows, more }) => {
+        const last = rows.at(-1);
+        left -= rows.length;
+        start = more && last !== undefined ? nextKey(last.key) : null;
+        const keys = rows.map((row) => toRow(sealer, row));
+        return tasks.run(() => visit(keys, more));
+      });
+    }
+  }
+
+  /**
+   * Counts the keys in [start, end). etcd's clients get the count with every page of a list, and
+   * send the pages to different nodes. So a node counts a list once, and later only the keys
+   * between its last page and this one.
+   */
+  async count(start: Uint8Array, end: Uint8Array): Promise<number> {
+    const name = await this.#nameOf(end);
+    const known = this.ports.counts.get(name);
+    const isAhead = known !== undefined && Buffer.compare(known.start, start) <= 0;
+    const keys = isAhead
+      ? known.keys - (await this.#countAll(known.start, start))
+      : (known?.keys ?? 0) + (await this.#countAll(start, known?.start ?? end));
+    // A copy: the key may be a view of a whole request.
+    if (start.length > 0) this.ports.counts.set(name, { start: Uint8Array.from(start), keys });
+    return keys;
+  }
+
+  /** Like `count` for the keys after a page. It doesn't count the keys of that page again. */
+  async countAfter(
+    page: { readonly start: Uint8Array; readonly last: Uint8Array; readonly keys: number },
+    end: Uint8Array,
+  ): Promise<number> {
+    const name = await this.#nameOf(end);
+    const start = nextKey(page.last);
+    if (!this.ports.counts.has(name)) return await this.count(start, end);
+    const keys = (await this.count(page.start, end)) - page.keys;
+    this.ports.counts.set(name, { start, keys });
+    return keys;
+  }
+
+  async #nameOf(end: Uint8Array): Promise<string> {
+    return `${await this.revision()} ${Buffer.from(end).toString("latin1")}`;
+  }
+
+  async #countAll(start: Uint8Array, end: Uint8Array): Promise<number> {
+    if (isEmptySpan({ start, end })) return 0;
+    const request = { start, end, limit: 1, keysOnly: true, countMax: Number.MAX_SAFE_INTEGER };
+    return await this.#page(request, async ({ count }) => count);
+  }
+
+  async #page<T>(
+    request: Omit<ScanRequest, "revision" | "bytesMax">,
+    use: (page: Extract<ScanResult, { readonly type: "page" }>) => Promise<T>,
+  ): Promise<T> {
+    const { replica, client, waitMs } = this.reader;
+    const bytesMax = Math.min(PAGE_BYTES_MAX, this.ports.limits.pageBytesMax);
+    return await this.ports.memory.pages.run(client, waitMs, async () => {
+      // Hundreds of short ranges must not block the event loop.
+      await nextTurn();
+      const at = { revision: this.#revision, window: this.#window };
+      const result = await replica.scan({ ...request, ...at, bytesMax });
+      if (result.type === "failed") throw rejectionOf(result.code, result.revision);
+      this.#pin(result.revision);
+      return await use(result);
+    });
+  }
+
+  #pin(revision: Revision): void {
+    this.#revision ??= revision;
+    this.#window = "retained";
+  }
+}

@@ -1,0 +1,303 @@
+/**
+ * Filters, sorts, limits and counts the keys of a range, like etcd's `Range`
+ * (server/etcdserver/txn/range.go). Unlike etcd, it never holds the whole range in memory.
+ */
+import sortedBTree from "sorted-btree";
+import {
+  endsBefore,
+  isEmptySpan,
+  leaseAfter,
+  type RecordMetadata,
+  type Revision,
+  type TransactionPut,
+  toRevision,
+  type Written,
+} from "../../kv/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { KeyRange } from "../authorization.ts";
+import {
+  PAGE_BYTES_MAX,
+  type ReadView,
+  type Row,
+  rowBytes,
+  type Scan,
+  type Visit,
+} from "./read-view.ts";
+
+/** Which keys of a range to return. */
+export interface RangeQuery {
+  readonly range: KeyRange;
+  /** Maximum number of keys. null: all. 0: none, for a count. */
+  readonly limit: number | null;
+  readonly keysOnly: boolean;
+  /** Default: ascending keys. Keys that are equal in this order are ascending, too. */
+  readonly order?: SortOrder;
+  /** Selects keys before the limit applies. It doesn't affect the count. */
+  readonly filter?: (metadata: RecordMetadata) => boolean;
+  /** Whether to count the keys beyond the limit. Default false. */
+  readonly counts?: boolean;
+}
+
+export interface SortOrder {
+  readonly target: "key" | "version" | "createRevision" | "modRevision" | "value";
+  readonly isDescending: boolean;
+}
+
+/** One sort can take this part of the memory budget. A larger one reads its range several times. */
+const SORT_BUDGET_DIVISOR = 8;
+const SORT_PASSES_MAX = 64;
+/** A sort of this size needs no reservation: the number of requests in flight bounds it. */
+const SMALL_SORT_BYTES = 8192;
+
+/** The keys that a query selects at one revision. They can be read any number of times. */
+export class Selection {
+  /** Whether the limit left keys out. Valid once `read` has ended. */
+  more = false;
+  /** The number of keys in the range, if the query counts them. Valid once `read` has ended. */
+  count = 0;
+  readonly query: RangeQuery;
+  readonly #view: ReadView;
+  readonly #written: readonly Written[];
+
+  /** @param written the earlier writes of the same transaction to this range, in key order */
+  constructor(view: ReadView, query: RangeQuery, written: readonly Written[] = []) {
+    this.#view = view;
+    this.query = query;
+    this.#written = written;
+  }
+
+  /** The revision that is read. */
+  revision(): Promise<Revision> {
+    return this.#view.revision();
+  }
+
+  /**
+   * Yields what `format` makes of each batch of keys. `format` also gets empty batches during a
+   * long search, so that it can cancel the search by throwing.
+   *
+   * @throws ApiError as `ReadView`; RANGE_TOO_LARGE or OVERLOADED if a sort has too little memory
+   */
+  read<T>(format: (keys: readonly Row[]) => T): AsyncGenerator<T, void, void> {
+    const { range, order, limit } = this.query;
+    const isSorted = order !== undefined && range.end !== null && limit !== 0;
+    return isSorted ? this.#sorted(order, format) : this.#inKeyOrder(format);
+  }
+
+  async *#inKeyOrder<T>(format: (keys: readonly Row[]) => T): AsyncGenerator<T, void, void> {
+    const { range, keysOnly, filter, counts = false } = this.query;
+    let left = this.query.limit ?? Number.POSITIVE_INFINITY;
+    // Then the limit ends the scan, and the rest is counted without being returned.
+    const isAsStored = filter === undefined && this.#written.length === 0;
+    const seen = { start: range.start, last: range.start, keys: 0, isCut: false, continues: false };
+    const scan = { range, keysOnly, ...(isAsStored && { limit: Math.max(1, left) }) };
+    const batches = await this.#scan(scan, (rows, more) => {
+      const matching = filter ? rows.filter(({ metadata }) => filter(metadata)) : rows;
+      const selected = matching.slice(0, left);
+      left -= selected.length;
+      seen.keys += rows.length;
+      seen.last = rows.at(-1)?.key ?? seen.last;
+      seen.isCut ||= selected.length < matching.length;
+      seen.continues = more;
+      return format(selected);
+    });
+    for await (const batch of batches) {
+      yield batch;
+      if (seen.isCut && !counts) break;
+    }
+    this.more = seen.isCut || seen.continues;
+    this.count = seen.keys;
+    if (counts && seen.continues && range.end !== null) {
+      this.count += await this.#view.countAfter(seen, range.end);
+    }
+  }
+
+  /** Each pass over the range finds the next keys in the order, as many as fit in memory. */
+  async *#sorted<T>(
+    order: SortOrder,
+    format: (keys: readonly Row[]) => T,
+  ): AsyncGenerator<T, void, void> {
+    const { range, filter } = this.query;
+    const limit = this.query.limit ?? Number.POSITIVE_INFINITY;
+    const scan = { range, keysOnly: this.query.keysOnly && order.target !== "value" };
+    let after: Row | undefined;
+    for (let pass = 1, returned = 0; ; pass += 1) {
+      using run = new SortedRun(this.#view, { order, after, limit: limit - returned });
+      let [keys, matches] = [0, 0];
+      yield* await this.#scan(scan, (rows) => {
+        const matching = filter ? rows.filter(({ metadata }) => filter(metadata)) : rows;
+        keys += rows.length;
+        matches += matching.length;
+        run.add(matching);
+        return format([]);
+      });
+      this.count = keys;
+      this.more = matches > limit;
+      after = run.last;
+      returned += run.size;
+      const left = Math.min(matches, limit) - returned;
+      if (left > 0 && pass === SORT_PASSES_MAX) throw tooLargeToSort();
+      while (run.size > 0) yield await this.#view.ports.tasks.run(() => format(run.takePage()));
+      if (left === 0) return;
+    }
+  }
+
+  async #scan<T>(scan: Scan, visit: Visit<T>): Promise<AsyncGenerator<T, void, void>> {
+    if (this.#written.length === 0 || isEmptySpan(scan.range)) return this.#view.scan(scan, visit);
+    const revision = toRevision((await this.#view.revision()) + 1);
+    const overlay = new Overlay(this.#written, { revision, keysOnly: scan.keysOnly });
+    return this.#view.scan(scan, (rows, more) => visit(overlay.merge(rows, more), more));
+  }
+}
+
+function tooLargeToSort(): ApiError {
+  const remedy = "read it in key order, or give the node more memory";
+  return new ApiError("RANGE_TOO_LARGE", `the range is too large to sort: ${remedy}`);
+}
+
+/** Lays a transaction's own writes over the consecutive pages of a range. */
+class Overlay {
+  /** In descending order: the next one is the last. */
+  readonly #writes: Written[];
+  readonly #revision: Revision;
+  readonly #keysOnly: boolean;
+
+  /** @param options `revision` is that of the writes */
+  constructor(written: readonly Written[], options: { revision: Revision; keysOnly: boolean }) {
+    this.#writes = written.toReversed();
+    this.#revision = options.revision;
+    this.#keysOnly = options.keysOnly;
+  }
+
+  merge(rows: readonly Row[], more: boolean): readonly Row[] {
+    const merged: Row[] = [];
+    for (const row of rows) {
+      this.#passWritesBefore(row.key, merged);
+      const write = this.#writes.at(-1);
+      if (write === undefined || Buffer.compare(row.key, write.range.start) < 0) merged.push(row);
+      else if (write.put !== null) {
+        merged.push(this.#toRow(write.put, row));
+        this.#writes.pop();
+      }
+    }
+    if (!more) this.#passWritesBefore(null, merged);
+    return merged;
+  }
+
+  /** Adds the keys that were created before `key`; null: all that are left. */
+  #passWritesBefore(key: Uint8Array | null, merged: Row[]): void {
+    for (let write = this.#writes.at(-1); write !== undefined; write = this.#writes.at(-1)) {
+      if (key !== null && !endsBefore(write.range, key)) return;
+      if (write.put !== null) merged.push(this.#toRow(write.put, undefined));
+      this.#writes.pop();
+    }
+  }
+
+  #toRow(put: TransactionPut, previous: Row | undefined): Row {
+    const metadata = {
+      modRevision: this.#revision,
+      createRevision: previous?.metadata.createRevision ?? this.#revision,
+      version: (previous?.metadata.version ?? 0) + 1,
+      lease: leaseAfter(put, previous?.metadata),
+    };
+    if (put.keepsValue && previous !== undefined) return { ...previous, metadata };
+    const valueBytes = this.#keysOnly ? 0 : put.value.length;
+    return { key: put.key, metadata, value: () => put.value, valueBytes };
+  }
+}
+
+interface RunBounds {
+  readonly order: SortOrder;
+  /** The last row of the previous run. */
+  readonly after: Row | undefined;
+  readonly limit: number;
+}
+
+/** The first rows of an order: up to a limit, and as many as the memory budget allows. */
+class SortedRun implements Disposable {
+  readonly #view: ReadView;
+  readonly #bounds: RunBounds;
+  readonly #compare: (one: Row, other: Row) => number;
+  readonly #rows: sortedBTree.default<Row, undefined>;
+  /** The first row that was dropped. A later one must stay out even if it's small enough. */
+  #before: Row | undefined;
+  #bytes = 0;
+  #reservedBytes = 0;
+
+  constructor(view: ReadView, bounds: RunBounds) {
+    const { target, isDescending } = bounds.order;
+    const sign = isDescending ? -1 : 1;
+    this.#view = view;
+    this.#bounds = bounds;
+    this.#compare = (one, other) =>
+      sign * compareBy(target, one, other) || Buffer.compare(one.key, other.key);
+    this.#rows = new sortedBTree.default(undefined, this.#compare);
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  get last(): Row | undefined {
+    return this.#rows.maxKey();
+  }
+
+  /** @throws ApiError OVERLOADED if not even one row fits */
+  add(rows: readonly Row[]): void {
+    const { order, after, limit } = this.#bounds;
+    for (const row of order.target === "value" ? rows.map(decrypted) : rows) {
+      if (after !== undefined && this.#compare(row, after) <= 0) continue;
+      if (this.#before !== undefined && this.#compare(row, this.#before) >= 0) continue;
+      this.#rows.set(row, undefined);
+      this.#bytes += rowBytes(row);
+      if (this.size > limit) this.#dropLast();
+    }
+    while (!this.#reserve()) this.#dropLast();
+  }
+
+  /** Removes and returns the first rows. */
+  takePage(): readonly Row[] {
+    const page: Row[] = [];
+    let bytes = 0;
+    this.#rows.editAll((row) => {
+      page.push(row);
+      bytes += rowBytes(row);
+      return bytes < PAGE_BYTES_MAX / 2 ? { delete: true } : { delete: true, break: true };
+    });
+    return page;
+  }
+
+  [Symbol.dispose](): void {
+    this.#view.ports.memory.transactions.release(this.#view.reader.client, this.#reservedBytes);
+  }
+
+  #dropLast(): void {
+    this.#before = this.last;
+    if (this.#before === undefined) return;
+    this.#rows.delete(this.#before);
+    this.#bytes -= rowBytes(this.#before);
+  }
+
+  #reserve(): boolean {
+    const missingBytes = this.#bytes - SMALL_SORT_BYTES - this.#reservedBytes;
+    if (missingBytes <= 0) return true;
+    const { memory, limits } = this.#view.ports;
+    const request = [this.#view.reader.client, missingBytes, this.#reservedBytes] as const;
+    if (this.size === 1) memory.transactions.reserve(...request);
+    else if (this.#bytes > limits.memoryBudgetBytes / SORT_BUDGET_DIVISOR) return false;
+    else if (!memory.transactions.tryReserve(...request)) return false;
+    this.#reservedBytes += missingBytes;
+    return true;
+  }
+}
+
+function compareBy(target: SortOrder["target"], one: Row, other: Row): number {
+  if (target === "key") return Buffer.compare(one.key, other.key);
+  if (target === "value") return Buffer.compare(one.value(), other.value());
+  return one.metadata[target] - other.metadata[target];
+}
+
+/** Decrypts once for all comparisons. The row then holds its value twice. */
+function decrypted(row: Row): Row {
+  const value = row.value();
+  return { ...row, value: () => value, valueBytes: row.valueBytes + value.length };
+}
