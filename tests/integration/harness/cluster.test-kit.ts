@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import { KVStoreClient, type KVStoreClientOptions } from "@kvcluster/client";
+import { KVStoreClient, type KVStoreClientOptions, mintToken, readSecret } from "@kvcluster/client";
 import type { AddMemberResponse, KvClaim, Readiness } from "@kvcluster/protocol";
 import { programOf } from "../../program.test-kit.ts";
 import { type Host, type Secrets, type Settings, TestNode } from "./node.test-kit.ts";
@@ -103,6 +103,12 @@ export class TestCluster {
     });
     node.start();
     await this.isReady(node);
+  }
+
+  /** A token that allows everything for two hours. */
+  async adminToken(): Promise<string> {
+    const secret = await readSecret(this.secrets.tokenSecret);
+    return mintToken({ secret, subject: "admin", ttlSeconds: 7200, grants: everything });
   }
 
   /** A blank node's process, no member yet. */

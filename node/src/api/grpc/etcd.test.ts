@@ -144,7 +144,6 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
   assert.deepEqual(await ask(byValue), [["t=", "s="], true, 20n]);
   const counted = { sortTarget: Target.VALUE, countOnly: true, minModRevision: 1n };
   assert.deepEqual(await ask(counted), [[], false, 20n]);
-  await assert.rejects(ask({ ...newest, limit: 0n }), /read it with a limit/);
 });
 
 test("a streamed range comes in pages, and the last one has the rest", async () => {
@@ -165,15 +164,15 @@ test("a streamed range comes in pages, and the last one has the rest", async () 
 test("the next page of a list has the number of keys without counting them again", async (t) => {
   await using etcd = await makeEtcd();
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));
-  const counted = t.mock.method(etcd.service.keys, "range").mock;
+  const counted = t.mock.method(etcd.node.memory.reader, "scan").mock;
   const ask = (request: RangeRequest) =>
     etcd.ask(etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]), request);
   const { rangeResponse: first } = await ask(rangeOf("a", { ...all, limit: 1n }));
   const revision = first?.header?.revision ?? 0n;
   const { rangeResponse: next } = await ask(rangeOf("a\0", { ...all, limit: 1n, revision }));
   assert.deepEqual([first?.count, next?.count], [3n, 2n]);
-  const counts = counted.calls.map(({ arguments: [, request] }) => request.counts);
-  assert.deepEqual(counts, ["all", false]);
+  const counts = counted.calls.map(({ arguments: [request] }) => request.countMax > 0);
+  assert.deepEqual(counts, [false, true, false]);
 });
 
 test("a transaction: comparisons, nested responses with headers, its own writes", async () => {
@@ -226,7 +225,7 @@ test("a transaction finds nothing in an empty range", async () => {
   }
 });
 
-test("a transaction reads an earlier revision if it does nothing else", async () => {
+test("a transaction reads an earlier revision", async () => {
   await using etcd = await makeEtcd();
   const revision = (await put(etcd, putOf("a", "old"))).header?.revision ?? 0n;
   await put(etcd, putOf("a", "new"));
@@ -242,7 +241,7 @@ test("a transaction reads an earlier revision if it does nothing else", async ()
     /^Error: 3: etcdserver: too many operations in txn request$/,
   );
   const mixed = { compare: [], success: [read, write], failure: [] };
-  await assert.rejects(transact(etcd, mixed), /only if it does nothing else/);
+  assert.deepEqual((await transact(etcd, mixed)).responses[0], responses[0]);
 });
 
 test("a put can keep the existing value or lease", async () => {

@@ -236,7 +236,8 @@ export class Transactions {
     const { result, isRepeated } = await this.#commit({
       ...call,
       request,
-      authorize: (put) => (leasesOfOne(put).some(({ lease }) => denied.has(lease)) ? LEASE_DENIED : put),
+      authorize: (put) =>
+        leasesOfOne(put).some(({ lease }) => denied.has(lease)) ? LEASE_DENIED : put,
       mayOverflow: responder.collects && returnsSeveralValues(request),
     });
     if (result.type === "transaction") {

@@ -8,7 +8,7 @@ import { DelimitedReader } from "../framing.ts";
 import { definitionOf, type JsonField, schemaOf } from "./schema.ts";
 
 /** Of objects and arrays. It exceeds what the deepest message that gRPC accepts needs. */
-const DEPTH_MAX = 160;
+const DEPTH_MAX = 400;
 const [QUOTE, BACKSLASH, COMMA, OPEN_BRACE, CLOSE_BRACE, OPEN_BRACKET, CLOSE_BRACKET] =
   Buffer.from('"\\,{}[]');
 const whitespace: ReadonlySet<number | undefined> = new Set(Buffer.from(" \t\r\n"));

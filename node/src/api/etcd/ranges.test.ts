@@ -1,0 +1,117 @@
+/** Ranges that don't fit in a node's memory budget. The differential test checks the semantics. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  type KeyValue,
+  RangeRequest_SortOrder as Order,
+  RangeRequest,
+  RangeResponse,
+  RangeRequest_SortTarget as Target,
+  TxnRequest,
+  TxnResponse,
+} from "@kvcluster/protocol/etcd";
+import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { bytes, deleteOf, putOf, rangeOf } from "../../../testing/api/grpc/requests.ts";
+import { until } from "../../../testing/api/http/api.ts";
+
+const BUDGET_BYTES = 4 * 1024 * 1024;
+const keys = Array.from({ length: 200 }, (_, n) => `k/${String(n).padStart(3, "0")}`);
+
+/** Values have many sizes and another order than their keys, and take 3 MB together. */
+function valueAt(key: string): string {
+  const rank = (Number(key.slice(2)) * 37) % keys.length;
+  return String(rank).padStart(3, "0") + "v".repeat((rank % 7) * 5000);
+}
+
+function transact(etcd: TestEtcd, success: TxnRequest["success"]): Promise<TxnResponse> {
+  const call = etcd.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse]);
+  return etcd.ask(call, { compare: [], success, failure: [] });
+}
+
+function put(key: string, value = valueAt(key)) {
+  return { request: { $case: "requestPut", value: putOf(key, value) } } as const;
+}
+
+function all(more: Partial<RangeRequest> = {}): RangeRequest {
+  return rangeOf("k/", { rangeEnd: bytes("k0"), ...more });
+}
+
+function list(etcd: TestEtcd, more?: Partial<RangeRequest>): Promise<RangeResponse> {
+  return etcd.ask(etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]), all(more));
+}
+
+async function filled(): Promise<TestEtcd> {
+  const flags = [`--limits.memoryBudgetBytes=${BUDGET_BYTES}`, "--limits.pageItemsMax=10"];
+  const etcd = await makeEtcd(...flags);
+  for (let at = 0; at < keys.length; at += 20) {
+    await transact(
+      etcd,
+      keys.slice(at, at + 20).map((key) => put(key)),
+    );
+  }
+  return etcd;
+}
+
+/** Returns the keys, after checking their values. */
+function keysOf(kvs: readonly KeyValue[]): readonly string[] {
+  return kvs.map(({ key, value }) => {
+    const name = Buffer.from(key).toString();
+    assert.ok(Buffer.from(value).toString() === valueAt(name), `the value of ${name}`);
+    return name;
+  });
+}
+
+test("a response beyond the budget has one revision, whatever is written meanwhile", async (t) => {
+  await using etcd = await filled();
+  const { reader } = etcd.node.memory;
+  const scan = reader.scan.bind(reader);
+  let [pages, heldBytesMax] = [0, 0];
+  t.mock.method(reader, "scan", async (request: Parameters<typeof scan>[0]) => {
+    heldBytesMax = Math.max(heldBytesMax, etcd.service.memory.responses.bytes);
+    const page = await scan(request);
+    pages += 1;
+    await transact(etcd, [put("k/199", "x".repeat(pages)), put(`k/x${pages}`, "")]);
+    return page;
+  });
+  const { kvs, count, more } = await list(etcd);
+  assert.deepEqual([keysOf(kvs), count, more], [keys, 200n, false]);
+  assert.ok(heldBytesMax > 0 && heldBytesMax <= BUDGET_BYTES / 8, `${heldBytesMax} bytes`);
+  await until(() => etcd.service.memory.responses.bytes === 0);
+});
+
+test("a sort beyond the budget returns every key once, in order", async () => {
+  await using etcd = await filled();
+  const descending = await list(etcd, { sortOrder: Order.DESCEND });
+  assert.deepEqual(keysOf(descending.kvs), keys.toReversed());
+  const byValue = keys.toSorted((one, other) => (valueAt(one) < valueAt(other) ? -1 : 1));
+  const { kvs, more, count } = await list(etcd, { sortTarget: Target.VALUE, limit: 70n });
+  assert.deepEqual([keysOf(kvs), more, count], [byValue.slice(0, 70), true, 200n]);
+  assert.equal(etcd.service.memory.transactions.bytes, 0);
+});
+
+test("transactions and deletes return ranges beyond the budget", async () => {
+  await using etcd = await filled();
+  const read = { request: { $case: "requestRange", value: all() } } as const;
+  const { responses } = await transact(etcd, [read, put("k/200"), read]);
+  const lists = responses.flatMap(({ response }) =>
+    response?.$case === "responseRange" ? [keysOf(response.value.kvs)] : [],
+  );
+  assert.deepEqual(lists, [keys, [...keys, "k/200"]]);
+  const call = etcd.call("etcdserverpb.KV/DeleteRange", [DeleteRangeRequest, DeleteRangeResponse]);
+  const { deleted, prevKvs } = await etcd.ask(call, deleteOf("k/", "k0", true));
+  assert.deepEqual([deleted, keysOf(prevKvs)], [201n, lists[1]]);
+});
+
+test("a node that serves every third page of a list counts each key at most twice", async (t) => {
+  await using etcd = await filled();
+  const scans = t.mock.method(etcd.node.memory.reader, "scan").mock;
+  const countFrom = async (at: number): Promise<number> =>
+    Number((await list(etcd, { key: bytes(keys[at] ?? ""), limit: 5n, keysOnly: true })).count);
+  for (let at = 0; at < keys.length; at += 15) assert.equal(await countFrom(at), keys.length - at);
+  const pages = await Promise.all(scans.calls.map(({ result }) => result));
+  const counted = pages.reduce((sum, page) => sum + (page?.type === "page" ? page.count : 0), 0);
+  assert.ok(counted <= 2 * keys.length, `${counted} keys were counted`);
+  assert.equal(await countFrom(7), keys.length - 7, "another client is further behind");
+});

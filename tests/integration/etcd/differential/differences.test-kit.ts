@@ -1,0 +1,87 @@
+/**
+ * The deliberate differences from etcd that docs/etcd.md lists. Where it can, this sends etcd an
+ * equivalent request that avoids its bug, so that the whole response is still compared.
+ */
+import {
+  RangeRequest_SortOrder as Order,
+  type RangeRequest,
+  type RangeResponse,
+  type RequestOp,
+  type TxnRequest,
+  type TxnResponse,
+} from "@kvcluster/protocol/etcd";
+
+export function rangeForEtcd(request: RangeRequest): RangeRequest {
+  return {
+    ...request,
+    // etcd drops the lease with the value. `rangeFromEtcd` removes the values instead.
+    keysOnly: false,
+    // Without an order, etcd sorts only the first limit + 1 keys.
+    sortOrder: request.sortOrder === Order.NONE ? Order.ASCEND : request.sortOrder,
+    // In a transaction, etcd takes a negative revision for a compacted one.
+    revision: request.revision < 0n ? 0n : request.revision,
+  };
+}
+
+export function rangeFromEtcd({ keysOnly }: RangeRequest, response: RangeResponse): RangeResponse {
+  if (!keysOnly) return response;
+  return { ...response, kvs: response.kvs.map((kv) => ({ ...kv, value: new Uint8Array(0) })) };
+}
+
+export function transactionForEtcd({ compare, success, failure }: TxnRequest): TxnRequest {
+  const convert = ({ request }: RequestOp): RequestOp => {
+    if (request?.$case === "requestRange") {
+      return { request: { ...request, value: rangeForEtcd(request.value) } };
+    }
+    if (request?.$case !== "requestTxn") return { request };
+    return { request: { ...request, value: transactionForEtcd(request.value) } };
+  };
+  return { compare, success: success.map(convert), failure: failure.map(convert) };
+}
+
+export function transactionFromEtcd(sent: TxnRequest, received: TxnResponse): TxnResponse {
+  const branch = received.succeeded ? sent.success : sent.failure;
+  const responses = received.responses.map(({ response }, at) => {
+    const request = branch[at]?.request;
+    if (request?.$case === "requestRange" && response?.$case === "responseRange") {
+      return { response: { ...response, value: rangeFromEtcd(request.value, response.value) } };
+    }
+    if (request?.$case !== "requestTxn" || response?.$case !== "responseTxn") return { response };
+    return { response: { ...response, value: transactionFromEtcd(request.value, response.value) } };
+  });
+  return { ...received, responses };
+}
+
+function leavesOf({ request }: RequestOp): readonly RequestOp[] {
+  if (request?.$case !== "requestTxn") return [{ request }];
+  return [...request.value.success, ...request.value.failure].flatMap(leavesOf);
+}
+
+/** Whether a delete in `deleting` covers a put in `putting`, and etcd's check can miss that. */
+function isMissed(putting: RequestOp, deleting: RequestOp): boolean {
+  const keys = leavesOf(putting).flatMap(({ request }) =>
+    request?.$case === "requestPut" ? [request.value.key] : [],
+  );
+  const areNested = [putting, deleting].every(({ request }) => request?.$case === "requestTxn");
+  return leavesOf(deleting).some(({ request }) => {
+    if (request?.$case !== "requestDeleteRange") return false;
+    const { key: start, rangeEnd } = request.value;
+    const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
+    const end = rangeEnd.length === 0 ? Uint8Array.of(...start, 0) : rangeEnd;
+    return keys.some(
+      (key) =>
+        Buffer.compare(start, key) <= 0 && (isOpen || (areNested && Buffer.compare(key, end) < 0)),
+    );
+  });
+}
+
+/** Whether etcd may put and delete a key in one revision, where KVCluster rejects the duplicate. */
+export function hasMissedDuplicate({ success, failure }: TxnRequest): boolean {
+  return [success, failure].some((branch) =>
+    branch.some(
+      (one) =>
+        branch.some((other) => other !== one && isMissed(one, other)) ||
+        (one.request?.$case === "requestTxn" && hasMissedDuplicate(one.request.value)),
+    ),
+  );
+}

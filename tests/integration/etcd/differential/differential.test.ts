@@ -1,0 +1,235 @@
+/**
+ * Sends the same random requests to a real etcd and to three nodes, and compares whole responses,
+ * errors and watch events. `make test-long` sends 100,000. `REQUESTS=n` sets another number.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
+import type { TestCall } from "../../../../node/testing/api/grpc/etcd.ts";
+import { bytes, rangeOf, watchOf } from "../../../../node/testing/api/grpc/requests.ts";
+import { isLong, seed } from "../../../budget.test-kit.ts";
+import { Random } from "../../../simulation/random.test-kit.ts";
+import { onCluster } from "../../harness/cluster.test-kit.ts";
+import { eventually } from "../../harness/polling.test-kit.ts";
+import { startEtcd } from "../etcd-server.test-kit.ts";
+import { GrpcClient, type Methods } from "../grpc-client.test-kit.ts";
+import * as differences from "./differences.test-kit.ts";
+import { Requests } from "./requests.test-kit.ts";
+
+const REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 2000));
+/** Each round has its own watches and ends with a compaction. */
+const STEPS_PER_ROUND = 200;
+const TTL = 100_000n;
+/** They differ between any two clusters, so only their presence is compared. */
+const IDENTIFIERS = new Set(["clusterId", "memberId", "raftTerm"]);
+
+function toJson(message: unknown): string {
+  return JSON.stringify(message, function (this: Record<string, unknown>, name, converted) {
+    const value = this[name];
+    if (typeof value === "bigint") return IDENTIFIERS.has(name) ? value !== 0n : String(value);
+    if (!(value instanceof Uint8Array)) return converted;
+    const text = Buffer.from(value).toString("latin1");
+    return text.replace(/(.)\1{20,}/g, (run) => `${run[0]}×${run.length}`);
+  });
+}
+
+function assertSame(ours: unknown, etcds: unknown, request: unknown): void {
+  const [actual, expected] = [toJson(ours), toJson(etcds)];
+  if (actual === expected) return;
+  assert.fail(
+    `seed ${seed}\nrequest:   ${toJson(request)}\nKVCluster: ${actual}\netcd:      ${expected}`,
+  );
+}
+
+/** One watch stream. The two stores may batch events differently, so it lists them by watch. */
+class Watcher {
+  readonly byWatch: Record<string, unknown[]> = {};
+  readonly #call: TestCall<WatchRequest, WatchResponse>;
+  #created = Promise.withResolvers<WatchResponse>();
+  #hasProgressed = false;
+
+  constructor(client: GrpcClient) {
+    this.#call = client.open("Watch");
+    this.#read().catch((error) => this.#created.reject(error));
+  }
+
+  create(request: WatchRequest): Promise<WatchResponse> {
+    this.#created = Promise.withResolvers();
+    this.#call.send(request);
+    return this.#created.promise;
+  }
+
+  /** Waits for all events. etcd ignores a progress request while a watch is catching up. */
+  async finish(): Promise<unknown> {
+    await eventually("the watches have caught up", () => {
+      this.#call.send({ requestUnion: { $case: "progressRequest", value: {} } });
+      return this.#hasProgressed;
+    });
+    this.#call.cancel();
+    return this.byWatch;
+  }
+
+  async #read(): Promise<void> {
+    for (let one = await this.#call.next(); one !== null; one = await this.#call.next()) {
+      const { watchId, events, canceled, compactRevision, cancelReason } = one;
+      if (one.created) this.#created.resolve(one);
+      else if (watchId === -1n) this.#hasProgressed = true;
+      else {
+        const end = canceled ? [{ compactRevision, cancelReason }] : [];
+        this.byWatch[`${watchId}`] = [...(this.byWatch[`${watchId}`] ?? []), ...events, ...end];
+      }
+    }
+    throw new Error(`the watch stream ended: ${toJson(await this.#call.ended)}`);
+  }
+}
+
+interface Adapter<M extends keyof Methods> {
+  /** What etcd gets instead of the request. */
+  readonly forEtcd?: Methods[M][0];
+  readonly fromEtcd?: (request: Methods[M][0], response: Methods[M][1]) => Methods[M][1];
+  /** Removes what isn't deterministic, from both responses. */
+  readonly normalize?: (response: Methods[M][1]) => unknown;
+}
+
+class Comparison {
+  readonly counts = { requests: 0, errors: 0, events: 0 };
+  readonly #random = new Random(seed);
+  readonly #requests = new Requests(this.#random);
+  readonly #etcd: GrpcClient;
+  readonly #nodes: readonly GrpcClient[];
+  #node: GrpcClient;
+
+  constructor(etcd: GrpcClient, nodes: readonly GrpcClient[]) {
+    this.#etcd = etcd;
+    this.#nodes = nodes;
+    this.#node = this.#random.pick(nodes);
+  }
+
+  async round(): Promise<void> {
+    const watched = this.#node;
+    const watchers = [new Watcher(watched), new Watcher(this.#etcd)];
+    const watches = [watchOf("\0", "\0", { prevKv: true })];
+    while (watches.length < 8) watches.push(this.#requests.watch());
+    for (const request of watches) {
+      const [ours, etcds] = await Promise.all(watchers.map((one) => one.create(request)));
+      assertSame(ours, etcds, request);
+    }
+    for (let step = 0; step < STEPS_PER_ROUND; step += 1) await this.#step();
+    await this.#moveTo(watched);
+    const [ours, etcds] = await Promise.all(watchers.map((one) => one.finish()));
+    assertSame(ours, etcds, watches);
+    this.counts.events += Object.values(watchers[0]?.byWatch ?? {}).flat().length;
+    await this.#moveTo(this.#random.pick(this.#nodes));
+    const revision = this.#requests.someRevision();
+    const compacted = await this.#both("Compact", { revision, physical: false });
+    if (compacted !== null) this.#requests.compactRevision = revision;
+  }
+
+  /** After this linearizable read, the node's serializable reads are current, too. */
+  async #moveTo(node: GrpcClient): Promise<void> {
+    this.#node = node;
+    await this.#both("Range", rangeOf("\0", { rangeEnd: bytes("\0") }));
+  }
+
+  #step(): Promise<unknown> {
+    const kind = this.#random.next();
+    if (kind < 0.22) return this.#both("Put", this.#requests.put());
+    if (kind < 0.26) return this.#both("DeleteRange", this.#requests.delete());
+    if (kind < 0.36) return this.#lease();
+    if (kind < 0.365) return this.#election();
+    if (kind < 0.39) return this.#moveTo(this.#random.pick(this.#nodes));
+    if (kind < 0.65) {
+      const request = this.#requests.range();
+      const forEtcd = differences.rangeForEtcd(request);
+      return this.#both("Range", request, { forEtcd, fromEtcd: differences.rangeFromEtcd });
+    }
+    const request = this.#requests.transaction();
+    if (differences.hasMissedDuplicate(request)) {
+      return assert.rejects(this.#node.call("Txn", request), /^Error: 3: etcdserver: /);
+    }
+    const forEtcd = differences.transactionForEtcd(request);
+    return this.#both("Txn", request, { forEtcd, fromEtcd: differences.transactionFromEtcd });
+  }
+
+  #lease(): Promise<unknown> {
+    const [kind, ID] = [this.#random.next(), this.#requests.lease()];
+    if (kind < 0.45) return this.#both("LeaseGrant", { ID, TTL });
+    if (kind < 0.57) return this.#both("LeaseRevoke", { ID });
+    if (kind < 0.7) return this.#both("LeaseKeepAlive", { ID });
+    if (kind < 0.8) {
+      return this.#both(
+        "LeaseLeases",
+        {},
+        {
+          normalize: (list) => ({ ...list, leases: list.leases.map(toJson).sort() }),
+        },
+      );
+    }
+    return this.#both(
+      "LeaseTimeToLive",
+      { ID, keys: this.#random.chance(0.7) },
+      {
+        normalize: (lease) => ({
+          ...lease,
+          TTL: lease.TTL > TTL / 2n && lease.TTL <= TTL ? "running" : lease.TTL,
+          keys: lease.keys.toSorted(Buffer.compare),
+        }),
+      },
+    );
+  }
+
+  async #election(): Promise<void> {
+    const name = bytes("election");
+    const request = { name, lease: this.#requests.lease(), value: this.#requests.value() };
+    const leader = (await this.#both("Campaign", request))?.leader;
+    for (let times = 0; leader !== undefined && times < 2; times += 1) {
+      await this.#both("Proclaim", { leader, value: this.#requests.value() });
+      await this.#both("Leader", { name });
+      await this.#both("Resign", { leader });
+    }
+  }
+
+  /** Returns the response, or null if both stores returned the same error. */
+  async #both<M extends keyof Methods>(
+    method: M,
+    request: Methods[M][0],
+    { forEtcd = request, fromEtcd, normalize }: Adapter<M> = {},
+  ): Promise<Methods[M][1] | null> {
+    const calls = [
+      this.#node.call(method, request),
+      this.#etcd.call(method, forEtcd).then((one) => fromEtcd?.(request, one) ?? one),
+    ] as const;
+    const [ours, etcds] = await Promise.all(calls.map((call) => call.then(normalize, String)));
+    assertSame(ours, etcds, { method, request, revision: this.#requests.revision });
+    this.counts.requests += 1;
+    if (typeof ours === "string") {
+      this.counts.errors += 1;
+      return null;
+    }
+    const response = await calls[0];
+    this.#requests.revision = response.header?.revision ?? assert.fail("no header");
+    return response;
+  }
+}
+
+test(
+  `${REQUESTS} random requests get the same responses and events as from etcd`,
+  { timeout: 3_600_000 },
+  onCluster(
+    async (cluster, t) => {
+      using clients = new DisposableStack();
+      const etcd = clients.use(new GrpcClient((await startEtcd(t)).url));
+      const metadata = { token: await cluster.adminToken(), "grpc-timeout": "60S" };
+      const nodes = cluster.nodes.map(({ etcdAddress }) =>
+        clients.use(new GrpcClient(`http://${etcdAddress}`, metadata)),
+      );
+      const comparison = new Comparison(etcd, nodes);
+      while (comparison.counts.requests < REQUESTS) await comparison.round();
+      const { requests, errors, events } = comparison.counts;
+      t.diagnostic(`${requests} requests, ${errors} of them rejected by both; ${events} events`);
+      assert.ok(errors < requests / 3 && events > requests / 3, "the requests do too little");
+    },
+    // Small pages, so that most ranges have several.
+    { servesEtcd: true, settings: { limits: { pageItemsMax: 3 } } },
+  ),
+);

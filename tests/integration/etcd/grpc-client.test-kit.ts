@@ -1,0 +1,80 @@
+/** A gRPC client that sends exactly the given messages, to etcd or to a node. */
+import { type ClientHttp2Session, connect } from "node:http2";
+import * as etcd from "@kvcluster/protocol/etcd";
+import * as locks from "@kvcluster/protocol/etcd-locks";
+import { TestCall } from "../../../node/testing/api/grpc/etcd.ts";
+
+/** The request and the response of each method. */
+export interface Methods {
+  Range: [etcd.RangeRequest, etcd.RangeResponse];
+  Put: [etcd.PutRequest, etcd.PutResponse];
+  DeleteRange: [etcd.DeleteRangeRequest, etcd.DeleteRangeResponse];
+  Txn: [etcd.TxnRequest, etcd.TxnResponse];
+  Compact: [etcd.CompactionRequest, etcd.CompactionResponse];
+  Watch: [etcd.WatchRequest, etcd.WatchResponse];
+  LeaseGrant: [etcd.LeaseGrantRequest, etcd.LeaseGrantResponse];
+  LeaseRevoke: [etcd.LeaseRevokeRequest, etcd.LeaseRevokeResponse];
+  LeaseKeepAlive: [etcd.LeaseKeepAliveRequest, etcd.LeaseKeepAliveResponse];
+  LeaseTimeToLive: [etcd.LeaseTimeToLiveRequest, etcd.LeaseTimeToLiveResponse];
+  LeaseLeases: [etcd.LeaseLeasesRequest, etcd.LeaseLeasesResponse];
+  Campaign: [locks.CampaignRequest, locks.CampaignResponse];
+  Proclaim: [
+    etcd.MessageOf<typeof locks.ProclaimRequest>,
+    etcd.MessageOf<typeof locks.ProclaimResponse>,
+  ];
+  Leader: [locks.LeaderRequest, locks.LeaderResponse];
+  Resign: [etcd.MessageOf<typeof locks.ResignRequest>, etcd.MessageOf<typeof locks.ResignResponse>];
+}
+
+const [KV, LEASE, ELECTION] = ["etcdserverpb.KV", "etcdserverpb.Lease", "v3electionpb.Election"];
+
+const methods: {
+  readonly [M in keyof Methods]: [string, etcd.Message<Methods[M][0]>, etcd.Message<Methods[M][1]>];
+} = {
+  Range: [KV, etcd.RangeRequest, etcd.RangeResponse],
+  Put: [KV, etcd.PutRequest, etcd.PutResponse],
+  DeleteRange: [KV, etcd.DeleteRangeRequest, etcd.DeleteRangeResponse],
+  Txn: [KV, etcd.TxnRequest, etcd.TxnResponse],
+  Compact: [KV, etcd.CompactionRequest, etcd.CompactionResponse],
+  Watch: ["etcdserverpb.Watch", etcd.WatchRequest, etcd.WatchResponse],
+  LeaseGrant: [LEASE, etcd.LeaseGrantRequest, etcd.LeaseGrantResponse],
+  LeaseRevoke: [LEASE, etcd.LeaseRevokeRequest, etcd.LeaseRevokeResponse],
+  LeaseKeepAlive: [LEASE, etcd.LeaseKeepAliveRequest, etcd.LeaseKeepAliveResponse],
+  LeaseTimeToLive: [LEASE, etcd.LeaseTimeToLiveRequest, etcd.LeaseTimeToLiveResponse],
+  LeaseLeases: [LEASE, etcd.LeaseLeasesRequest, etcd.LeaseLeasesResponse],
+  Campaign: [ELECTION, locks.CampaignRequest, locks.CampaignResponse],
+  Proclaim: [ELECTION, locks.ProclaimRequest, locks.ProclaimResponse],
+  Leader: [ELECTION, locks.LeaderRequest, locks.LeaderResponse],
+  Resign: [ELECTION, locks.ResignRequest, locks.ResignResponse],
+};
+
+export class GrpcClient implements Disposable {
+  readonly #session: ClientHttp2Session;
+  readonly #metadata: Readonly<Record<string, string>>;
+
+  constructor(url: string, metadata: Readonly<Record<string, string>> = {}) {
+    // Its calls fail, too.
+    this.#session = connect(url, { maxSessionMemory: 1000 }).on("error", () => undefined);
+    this.#metadata = { ":method": "POST", "content-type": "application/grpc", ...metadata };
+  }
+
+  open<M extends keyof Methods>(method: M): TestCall<Methods[M][0], Methods[M][1]> {
+    const [service, request, response] = methods[method];
+    const stream = this.#session.request({ ":path": `/${service}/${method}`, ...this.#metadata });
+    return new TestCall(stream, [request, response]);
+  }
+
+  /** @throws Error with the status and its text */
+  async call<M extends keyof Methods>(method: M, request: Methods[M][0]): Promise<Methods[M][1]> {
+    const call = this.open(method).send(request).end();
+    const response = await call.next();
+    await call.next();
+    const { status, text } = await call.ended;
+    if (status !== 0 || response === null) throw new Error(`${status}: ${text}`);
+    return response;
+  }
+
+  [Symbol.dispose](): void {
+    this.#session.destroy();
+  }
+}
