@@ -295,7 +295,7 @@ export class KVStoreClient implements AsyncDisposable {
    * Deletes the keys of a range atomically.
    *
    * @returns The revision, and the number of deleted keys.
-   * @throws RANGE_TOO_LARGE if it has more than 10,000 keys (by default). Nothing is deleted.
+   * @throws RANGE_TOO_LARGE above a million keys, or fewer on small nodes. Nothing is deleted.
    * @example
    * await client.deleteRange({ prefix: "sessions/" });
    */

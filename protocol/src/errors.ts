@@ -257,9 +257,10 @@ const dataErrors = {
     title: "Range too large",
     retryable: false,
     meaning:
-      "A range delete would delete more keys than `limits.rangeDeleteKeysMax`, or more than " +
-      "16 MiB of keys and small values. Nothing was deleted.",
-    action: "List the range with `keysOnly=true` and delete it page by page.",
+      "A write would delete or compare more keys than `limits.rangeDeleteKeysMax`, or the keys " +
+      "to delete take more than a sixteenth of the node's memory. Or a response would be too " +
+      "large. Nothing was changed.",
+    action: "Give the nodes more memory, or split the range.",
   },
   LEASE_EXISTS: {
     status: 409,
@@ -280,7 +281,7 @@ const dataErrors = {
     title: "Too many keys in a lease",
     retryable: false,
     meaning:
-      "A lease's keys are deleted together, so they are limited to 16 MiB: about 13,000 keys of " +
+      "A lease's keys are deleted together, so they are limited to 16 MiB: about 56,000 keys of " +
       "50 bytes. Nothing was written.",
     action: "Spread the keys across several leases.",
   },

@@ -133,7 +133,7 @@ const limitsSchema = section({
     unit: "count",
   }),
   rangeDeleteKeysMax: number(
-    "Maximum number of keys in a range delete. The keys must also fit in 16 MiB.",
+    "Maximum number of keys that a write deletes or compares. Memory limits a delete, too.",
     {
       min: 1,
       max: 1_000_000,

@@ -167,8 +167,8 @@ export interface ReplicaService {
    */
   stalenessMs(): number | null;
   /**
-   * Reports that a request is still reading a revision. If that was compacted meanwhile, it stays in
-   * the `retained` window for another grace period, unless space is short.
+   * Reports that a request is still reading a revision. If that was compacted meanwhile, it stays
+   * in the `retained` window for another grace period, unless space is short.
    */
   touchHistory(revision: number): void;
   /**

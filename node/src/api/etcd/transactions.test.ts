@@ -107,7 +107,7 @@ test("a transaction needs only the leases of the branch that is executed", async
   );
 });
 
-test("a read of an earlier revision sees no later write, and a bad one changes nothing", async () => {
+test("a read of a past revision sees no later write, and a bad one changes nothing", async () => {
   await using etcd = await makeEtcd();
   const revision = (await transact(etcd, { success: [put("a", "1")] })).header?.revision ?? 0n;
   await transact(etcd, { success: [put("a", "2")] });

@@ -83,7 +83,7 @@ export interface Method extends Signature {
 /** Methods by their gRPC path, `/package.Service/Method`. */
 export type Methods = Readonly<Record<string, Method>>;
 
-/** Two for each of 40,000 operations: settings allow 10,000 on each of four levels. */
+/** Two for each of 40,000 operations, which is more than any settings allow. */
 const PARTS_MAX = 80_001;
 
 /** @throws GrpcError for bytes that aren't such a message */

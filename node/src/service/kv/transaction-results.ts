@@ -29,7 +29,7 @@ export interface Outcome<Result> {
   readonly results: readonly Result[];
 }
 
-/** The result of an operation whose keys are yet to be read. `previous` is null unless requested. */
+/** The result of an operation whose keys are yet to be read. `previous` is null by default. */
 export type LazyResult =
   | { readonly type: "put"; readonly previous: Selection | null }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: Selection | null }
@@ -70,7 +70,7 @@ export class Evaluation {
     this.#endsAtMs = endsAtMs;
   }
 
-  /** @param succeeded the result of the outermost comparisons, if the state machine has made them */
+  /** @param succeeded the result of the outermost comparisons, if it's known from the commit */
   async pathOf(transaction: ClientTransaction, succeeded?: boolean): Promise<Path> {
     const holds = succeeded ?? (await this.#allHold(transaction.comparisons));
     const results: Step[] = [];

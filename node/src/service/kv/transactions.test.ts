@@ -511,7 +511,7 @@ test("a transaction whose response finds no memory is not reported as rejected",
   assert.deepEqual({ code, outcome }, { code: "OUTCOME_UNKNOWN", outcome: "unknown" });
 });
 
-test("the ranges of a transaction share one limit, and a rejected one changes nothing", async () => {
+test("a transaction's ranges share one limit, and a rejected one changes nothing", async () => {
   await using store = await open("--limits.rangeDeleteKeysMax=3");
   await store.run({ success: ["a/1", "a/2", "b/1", "b/2"].map((key) => put(key, "")) });
   const both = store.run({ success: [remove(under("a")), remove(under("b"))] });

@@ -142,7 +142,7 @@ type Plan =
   | { readonly type: "catchUp" };
 
 const BACKOFF_MS_MAX = 50;
-/** Memory of a comparison or an operation while it runs. Its encoded form can be 100 times smaller. */
+/** Memory of a comparison or an operation while it runs. It can be far smaller on the wire. */
 const PART_BYTES = 1024;
 /** Up to this many parts are bounded by the number of requests alone. */
 const UNRESERVED_PARTS_MAX = 512;
