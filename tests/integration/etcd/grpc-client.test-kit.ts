@@ -19,11 +19,14 @@ export interface Methods {
   LeaseLeases: [etcd.LeaseLeasesRequest, etcd.LeaseLeasesResponse];
   Campaign: [locks.CampaignRequest, locks.CampaignResponse];
   Proclaim: [
-    etcd.MessageOf<typeof locks.ProclaimRequest>,
-    etcd.MessageOf<typeof locks.ProclaimResponse>,
+    ReturnType<typeof locks.ProclaimRequest.decode>,
+    ReturnType<typeof locks.ProclaimResponse.decode>,
   ];
   Leader: [locks.LeaderRequest, locks.LeaderResponse];
-  Resign: [etcd.MessageOf<typeof locks.ResignRequest>, etcd.MessageOf<typeof locks.ResignResponse>];
+  Resign: [
+    ReturnType<typeof locks.ResignRequest.decode>,
+    ReturnType<typeof locks.ResignResponse.decode>,
+  ];
 }
 
 const [KV, LEASE, ELECTION] = ["etcdserverpb.KV", "etcdserverpb.Lease", "v3electionpb.Election"];

@@ -261,11 +261,9 @@ class WatchCall {
     const { key, rangeEnd, startRevision } = request;
     const start = key.length === 0 ? new Uint8Array(1) : key;
     const range = toRange(start, rangeEnd);
+    if (startRevision < 0n) return "etcdserver: mvcc: required revision has been compacted";
     if (isEmpty(range)) return "mvcc: watcher range is empty";
     try {
-      if (startRevision < 0n) {
-        throw new ApiError("REVISION_COMPACTED", `there's no revision ${startRevision}`);
-      }
       const only = onlyOf(request.filters);
       return await this.#call.service.watches.open(callerOf(this.#call), {
         // Nothing matches an empty range.

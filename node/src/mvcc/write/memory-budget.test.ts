@@ -114,3 +114,12 @@ test("a range delete that needs more than its budget is rejected and changes not
   assert.equal(deleted?.result.type, "deleted");
   assert.ok(engine.largestWrite < 1.5 * DELETION_BYTES_MAX);
 });
+
+test("the batch of a range delete doesn't grow with the values", () => {
+  const { engine, state, apply } = open();
+  apply(...Array.from({ length: 6000 }, (_, n) => put(keyOf(n), "x".repeat(1000))));
+  engine.forget();
+  apply(deleteAll(6000));
+  assert.equal(state.summary.keys, 0);
+  assert.ok(engine.largestWrite < 2 * MIB, `${engine.largestWrite} bytes were written at once`);
+});
