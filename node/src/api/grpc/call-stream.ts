@@ -1,5 +1,5 @@
 /** The messages of one call on its stream, and the memory that open streams take. */
-import type { MemoryBudget, MemoryClient } from "../../service/index.ts";
+import type { MemoryBudget, MemoryClient, TaskQueue } from "../../service/index.ts";
 import { type Client, hasLeft, type Messages, type Meter, statusCodes } from "../rpc/index.ts";
 import { type DelimitedReader, MessageReader, prefixOf } from "./framing.ts";
 import {
@@ -140,6 +140,13 @@ export abstract class CallStream implements StreamListener, Messages, Client {
     return this.#draining.promise;
   }
 
+  /** Counts bytes of the current request against the budget. @throws ApiError OVERLOADED */
+  protected hold(bytes: number): void {
+    if (this.#isReleased) throw hasLeft();
+    this.#budget.uploads.reserve(this.owner, bytes, this.#heldBytes);
+    this.#heldBytes += bytes;
+  }
+
   /** Frees the memory of the requests. Whatever the client still sends is dropped. */
   release(): void {
     this.#isReleased = true;
@@ -169,8 +176,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   received(piece: Buffer): void {
     if (this.#isReleased || this.#failure !== null) return;
     try {
-      this.#budget.uploads.reserve(this.owner, piece.length, this.#heldBytes);
-      this.#heldBytes += piece.length;
+      this.hold(piece.length);
       this.#reader.append(piece);
     } catch (error) {
       this.#failure = error;
@@ -224,11 +230,33 @@ export abstract class CallStream implements StreamListener, Messages, Client {
 /** A call in gRPC's own format. */
 export class GrpcCall extends CallStream {
   readonly #stream: ServerStream;
+  readonly #reader: MessageReader;
+  readonly #tasks: TaskQueue;
   #hasResponded = false;
 
-  constructor(stream: ServerStream, { messageBytesMax, budget }: Intake, onClosed: () => void) {
-    super(stream, { reader: new MessageReader(messageBytesMax), budget }, onClosed);
+  constructor(
+    stream: ServerStream,
+    { messageBytesMax, budget, tasks }: Intake & { readonly tasks: TaskQueue },
+    onClosed: () => void,
+  ) {
+    const reader = new MessageReader(messageBytesMax, stream.headers.get("grpc-encoding"));
+    super(stream, { reader, budget }, onClosed);
     this.#stream = stream;
+    this.#reader = reader;
+    this.#tasks = tasks;
+  }
+
+  /** Like etcd, it accepts gzip. Responses are never compressed, which gRPC allows. */
+  override async read(): Promise<Uint8Array | null> {
+    const message = await super.read();
+    if (message === null || !this.#reader.isCompressed) return message;
+    return await this.#tasks.run(() => {
+      if (this.destroyed) throw hasLeft();
+      const plain = this.#reader.decompress(message);
+      this.hold(plain.length);
+      this.bytes += plain.length - message.length;
+      return plain;
+    });
   }
 
   createMeter(): Meter {

@@ -30,10 +30,10 @@ test("a message that is too long is rejected before it arrives", () => {
   assert.throws(() => [...push(reader, prefix)], /request is too large/);
 });
 
-test("a compressed message is rejected", () => {
+test("a compressed message without an encoding is rejected", () => {
   const compressed = frame(Buffer.from("a"));
   compressed[0] = 1;
-  assert.throws(() => [...push(new MessageReader(10), compressed)], /compressed messages aren't/);
+  assert.throws(() => [...push(new MessageReader(10), compressed)], /unsupported compression/);
 });
 
 test("a message that comes byte by byte takes no more memory than another", () => {

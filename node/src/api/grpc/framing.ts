@@ -2,6 +2,7 @@
  * How gRPC packs messages into the body of an HTTP/2 request or response: each with a flag and its
  * length in front.
  */
+import { gunzipSync } from "node:zlib";
 import { etcdError, etcdErrors, GrpcError, statusCodes } from "../rpc/index.ts";
 
 const PREFIX_BYTES = 5;
@@ -76,18 +77,37 @@ export abstract class DelimitedReader {
 
 /** Reads gRPC's length-prefixed messages. */
 export class MessageReader extends DelimitedReader {
+  /** Whether the latest message is compressed. */
+  isCompressed = false;
   readonly #bytesMax: number;
+  readonly #encoding: string;
 
-  /** @param bytesMax of one message */
-  constructor(bytesMax: number) {
+  /**
+   * @param bytesMax of one message, both compressed and decompressed
+   * @param encoding the request's `grpc-encoding`
+   */
+  constructor(bytesMax: number, encoding = "identity") {
     super(PREFIX_BYTES);
     this.#bytesMax = bytesMax;
+    this.#encoding = encoding;
+  }
+
+  /** @throws GrpcError if the message is damaged or too large */
+  decompress(message: Uint8Array): Uint8Array {
+    try {
+      // A copy, because a short result is a view of zlib's whole buffer.
+      return new Uint8Array(gunzipSync(message, { maxOutputLength: this.#bytesMax }));
+    } catch (error) {
+      if (error instanceof RangeError) throw etcdError(etcdErrors.tooLarge);
+      throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the request isn't valid gzip");
+    }
   }
 
   protected override measure(buffer: Buffer, bytes: number): number {
     if (bytes < PREFIX_BYTES) return 0;
-    if (buffer[0] !== 0) {
-      const detail = "compressed messages aren't supported: use grpc-encoding identity";
+    this.isCompressed = buffer[0] !== 0;
+    if (this.isCompressed && this.#encoding !== "gzip") {
+      const detail = "kvcluster: unsupported compression: use grpc-encoding gzip or identity";
       throw new GrpcError(statusCodes.unimplemented, detail);
     }
     const length = buffer.readUInt32BE(1);

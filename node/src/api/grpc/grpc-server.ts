@@ -205,7 +205,9 @@ export class GrpcServer {
     }
     const path = headers.get(":path") ?? "";
     const method = this.#methods.get(path);
-    const messages = new GrpcCall(stream, this.#intakeOf(method), () => this.#open.close(messages));
+    const { messageBytesMax, budget } = this.#intakeOf(method);
+    const intake = { messageBytesMax, budget, tasks: this.#setup.service.scheduler.bodies };
+    const messages = new GrpcCall(stream, intake, () => this.#open.close(messages));
     return this.#start(stream, messages, { path, method, origin }) ? messages : null;
   }
 

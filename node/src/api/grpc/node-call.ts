@@ -11,6 +11,7 @@ export const headerNames: ReadonlySet<string> = new Set([
   "content-type",
   "token",
   "authorization",
+  "grpc-encoding",
   "grpc-timeout",
   "hasleader",
   // For the JSON gateway.

@@ -9,7 +9,13 @@ import {
   requestBlock,
 } from "../../../../testing/api/grpc/http2/client.ts";
 import { QUEUE_MS_MAX, Scheduler } from "../../../service/limits/scheduler.ts";
-import { HANDLERS_MAX, PROMPT_FRAMES, STREAMS_MAX, WASTED_FRAMES_MAX } from "./connection.ts";
+import {
+  EXTRA_STREAMS_MAX,
+  HANDLERS_MAX,
+  PROMPT_FRAMES,
+  STREAMS_MAX,
+  WASTED_FRAMES_MAX,
+} from "./connection.ts";
 import { FRAME_MS, FrameQueue, WAITING_ANONYMOUS_MAX } from "./frame-queue.ts";
 import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
 import { encodeHeaders } from "./hpack.ts";
@@ -68,6 +74,26 @@ test("a client can cancel all its streams at once, and has no more than the maxi
   assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
   await client.send(onStreams(STREAMS_MAX, (id) => [frames.reset(id)]));
   assert.deepEqual([client.goAway, client.closedStreams], [null, STREAMS_MAX]);
+});
+
+test("long-lived streams raise the limit, but only for an authenticated client", async () => {
+  const ignore = (): void => undefined;
+  for (const isAuthenticated of [false, true]) {
+    const client = await RawClient.connect({
+      handle: (stream) => {
+        stream.idleMsMax = Number.POSITIVE_INFINITY;
+        return { received: ignore, ended: ignore, drained: ignore, closed: ignore };
+      },
+    });
+    client.connection.isAuthenticated = isAuthenticated;
+    const limit = STREAMS_MAX + (isAuthenticated ? EXTRA_STREAMS_MAX : 0);
+    await client.send(onStreams(limit + 1, (id) => [frames.request(id)]));
+    assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
+    const announced = client.ofType(frameTypes.settings).at(-1)?.payload.readUInt32BE(2);
+    assert.equal(announced ?? STREAMS_MAX, limit);
+    await client.send(onStreams(limit, (id) => [frames.reset(id)]));
+    assert.equal(client.goAway, null);
+  }
 });
 
 for (const [name, frame] of Object.entries({

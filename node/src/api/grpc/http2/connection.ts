@@ -39,7 +39,14 @@ import {
   type StreamOwner,
 } from "./stream.ts";
 
+/** Clients queue further calls, which keeps a burst from being rejected. */
 export const STREAMS_MAX = 1000;
+/**
+ * Watches and waiting locks raise that limit in steps, because the call that they wait for would
+ * otherwise be queued behind them forever. The next two limits grow by as much.
+ */
+export const EXTRA_STREAMS_MAX = 15_000;
+const EXTRA_STREAMS_STEP = 500;
 /** Handlers continue after a reset, so closed streams count ("rapid reset", CVE-2023-44487). */
 export const HANDLERS_MAX: number = 2 * STREAMS_MAX;
 /**
@@ -96,6 +103,9 @@ export class Connection {
   /** The highest ID that the client has used before the connection began to drain. */
   #lastStreamId = 0;
   #handlers = 0;
+  /** The IDs of the streams that have no time limit. */
+  readonly #longLived = new Set<number>();
+  #extraStreams = 0;
   #wastedFrames = 0;
   #usedWindowBytes = 0;
   #idleMs = 0;
@@ -120,6 +130,7 @@ export class Connection {
       },
       closed: ({ id }) => {
         this.#streams.delete(id);
+        this.#longLived.delete(id);
         this.#endIfDrained();
       },
     };
@@ -252,7 +263,10 @@ export class Connection {
     if (this.#phase === "draining") return;
     this.#lastStreamId = streamId;
     const headers = toRequestHeaders(fields, this.#setup.headerNames);
-    if (headers === null || this.#streams.size >= STREAMS_MAX || this.#handlers >= HANDLERS_MAX) {
+    const isFull =
+      this.#streams.size >= STREAMS_MAX + this.#extraStreams ||
+      this.#handlers >= HANDLERS_MAX + this.#extraStreams;
+    if (headers === null || isFull) {
       this.#reset(streamId, headers === null ? errorCodes.protocol : errorCodes.refusedStream);
       return;
     }
@@ -266,8 +280,17 @@ export class Connection {
       this.#reset(streamId, errorCodes.refusedStream);
       return;
     }
+    if (stream.idleMsMax === Number.POSITIVE_INFINITY) this.#addLongLived(streamId);
     const errorCode = endsStream ? stream.receive(noBytes, 0, true) : null;
     if (errorCode !== null) this.#reset(streamId, errorCode);
+  }
+
+  #addLongLived(streamId: number): void {
+    const needed = Math.min(this.#longLived.add(streamId).size, EXTRA_STREAMS_MAX);
+    if (!this.isAuthenticated || needed < this.#extraStreams + EXTRA_STREAMS_STEP) return;
+    this.#extraStreams += EXTRA_STREAMS_STEP;
+    const limit = STREAMS_MAX + this.#extraStreams;
+    this.#control(frameTypes.settings, encodeSettings([[settingIds.maxConcurrentStreams, limit]]));
   }
 
   #takeData(frame: Frame): void {
@@ -348,7 +371,7 @@ export class Connection {
 
   #waste(frames = 1): void {
     this.#wastedFrames += frames;
-    if (this.#wastedFrames <= WASTED_FRAMES_MAX) return;
+    if (this.#wastedFrames <= WASTED_FRAMES_MAX + this.#extraStreams) return;
     throw overloaded("too many frames led to no response");
   }
 
