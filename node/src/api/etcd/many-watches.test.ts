@@ -94,11 +94,12 @@ test("watches that resume together share the reads of the history", async (t) =>
 });
 
 for (const fragment of [false, true]) {
-  test(`a revision of many steps is delivered whole, with fragment=${fragment}`, async () => {
+  test(`a revision of many steps is delivered whole, with fragment=${fragment}`, async (t) => {
     await using etcd = await start();
     await putAll(etcd);
     const from = (startRevision: bigint) =>
       watch(etcd, [watchOf("k/10100", "k/11900", { fragment, prevKv: true, startRevision })]);
+    const gets = t.mock.method(etcd.node.memory.reader, "getAt").mock;
     const live = from(0n);
     await live.next();
     const resumed = from(await deleteAll(etcd));
@@ -113,5 +114,6 @@ for (const fragment of [false, true]) {
       assert.deepEqual(values, keys.slice(100, 1900));
     }
     assert.equal(etcd.service.watches.stats().changesSent, 2 * 1800);
+    assert.ok(gets.callCount() < 1800, "the previous values are scanned");
   });
 }

@@ -1,12 +1,20 @@
 /** The events of a watch. Their values are read and decrypted only when an encoder needs them. */
-import { type EventPosition, type Revision, type StoredEvent, toRevision } from "../../kv/index.ts";
+import {
+  type EventPosition,
+  type KvRecord,
+  type Revision,
+  type StoredEvent,
+  toRevision,
+} from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/read-view.ts";
 import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
 export interface ChangePorts {
-  readonly replica: () => Pick<ReplicaPort, "events" | "getAt">;
+  readonly replica: () => Pick<ReplicaPort, "events" | "getAt" | "scan">;
+  /** See deleted-records.ts. */
+  readonly deleted: { find(change: Change): Promise<KvRecord | undefined> };
   readonly sealer: Sealer;
 }
 
@@ -37,6 +45,8 @@ export class Change {
   readonly sub: number;
   /** The revision of the version that it replaced, or 0. */
   readonly previousRevision: Revision;
+  /** A watch also gets the deletes that follow this one, up to this key (see `toOrder`). */
+  readAheadTo = "";
   readonly #ports: ChangePorts;
   #hasPrevious: boolean;
 
@@ -73,6 +83,8 @@ export class Change {
   /** The key before the change; null when it didn't exist, or was compacted. */
   async previous(): Promise<KeyOfRange | null> {
     if (!this.#hasPrevious) return null;
+    const record = await this.#ports.deleted.find(this);
+    if (record !== undefined) return this.#withRecord(record);
     const found = await this.#at(toRevision(this.revision - 1));
     return found === "compacted" ? null : found;
   }
@@ -85,12 +97,14 @@ export class Change {
   }
 
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
-    const { replica, sealer } = this.#ports;
-    const { key } = this;
-    const result = await replica().getAt(key, revision, "retained");
+    const result = await this.#ports.replica().getAt(this.key, revision, "retained");
     if (result.type === "failed") return "compacted";
     if (result.type === "absent") return null;
-    const { record } = result;
-    return { key, metadata: record, value: () => sealer.open(key, record.value) };
+    return this.#withRecord(result.record);
+  }
+
+  #withRecord(record: KvRecord): KeyOfRange {
+    const { key } = this;
+    return { key, metadata: record, value: () => this.#ports.sealer.open(key, record.value) };
   }
 }

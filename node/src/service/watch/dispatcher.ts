@@ -19,6 +19,8 @@ import { RangeIndex, type WatchedRange } from "./range-index.ts";
 const WATCHES_PER_TURN = 512;
 /** A page ends after this many changes if it can. A client that doesn't read holds one page. */
 const PAGE_CHANGES = 256;
+/** For fewer deletes, it's cheaper to get each previous value by itself. */
+const READ_AHEAD_CHANGES_MIN = 32;
 
 type Range = WatchedRange<Watch>;
 
@@ -125,6 +127,9 @@ export class Dispatcher {
     if (last === undefined) {
       if (next.sub === 0) throw new Error(`an event of revision ${revision} is missing`);
       return await this.#readPart(range, match, next.sub);
+    }
+    if (changes.length >= READ_AHEAD_CHANGES_MIN) {
+      for (const change of changes) if (change.type === "delete") change.readAheadTo = last.order;
     }
     const rest = () => this.#readPart(range, match, last.sub + 1);
     return { changes, revision, rest: last.sub < match.lastSub ? rest : null };

@@ -3,6 +3,7 @@ import { LRUCache } from "lru-cache";
 import { type EventPosition, type Revision, toRevision } from "../../kv/index.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { Change, type ChangePorts, compacted } from "./changes.ts";
+import { DeletedRecords } from "./deleted-records.ts";
 
 /** Stored events after which a step ends. */
 const STEP_BYTES = 64 * 1024;
@@ -33,8 +34,8 @@ export class History {
   /** One read at a time, because its step often serves the next ones, too. */
   readonly #reads = new Semaphore(1);
 
-  constructor(ports: ChangePorts, cacheBytes: number) {
-    this.#ports = ports;
+  constructor(ports: Omit<ChangePorts, "deleted">, cacheBytes: number) {
+    this.#ports = { ...ports, deleted: new DeletedRecords(ports.replica) };
     this.#older = new LRUCache({
       max: OLDER_STEPS_MAX,
       maxSize: cacheBytes,

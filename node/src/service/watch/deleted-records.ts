@@ -1,0 +1,53 @@
+/**
+ * Reads ahead the records that a range delete has removed, for watches that want previous values.
+ * A scan opens the history once for hundreds of keys, and a get opens it for each.
+ */
+import { LRUCache } from "lru-cache";
+import { type KvRecord, type Revision, toRevision } from "../../kv/index.ts";
+import { Semaphore } from "../limits/semaphore.ts";
+import { type Change, type ChangePorts, fromOrder, toOrder } from "./changes.ts";
+
+const SCAN = {
+  limit: 256,
+  bytesMax: 256 * 1024,
+  keysOnly: false,
+  countMax: 0,
+  window: "retained",
+} as const;
+const CACHE_BYTES_MAX = 2 * 1024 * 1024;
+/** The heap of a cached record without its key and value. */
+const RECORD_BYTES = 512;
+
+export class DeletedRecords {
+  readonly #replica: ChangePorts["replica"];
+  readonly #scans = new Semaphore(1);
+  readonly #records = new LRUCache<string, KvRecord>({
+    maxSize: CACHE_BYTES_MAX,
+    sizeCalculation: ({ value }, name) => RECORD_BYTES + name.length + value.length,
+  });
+  /** Scans don't pay off for this revision: other keys lie between the deleted ones. */
+  #scattered: Revision | null = null;
+
+  constructor(replica: ChangePorts["replica"]) {
+    this.#replica = replica;
+  }
+
+  /** Returns the record that a change has deleted, or undefined if the caller must get it. */
+  async find({ revision, order, readAheadTo }: Change): Promise<KvRecord | undefined> {
+    if (readAheadTo <= order || revision === this.#scattered) return undefined;
+    const name = `${revision} ${order}`;
+    const scan = async (): Promise<KvRecord | undefined> => {
+      if (this.#records.has(name)) return this.#records.get(name);
+      const range = { start: fromOrder(order), end: fromOrder(readAheadTo) };
+      const before = toRevision(revision - 1);
+      const page = await this.#replica().scan({ ...SCAN, ...range, revision: before });
+      if (page.type === "failed") return undefined;
+      if (page.more && page.rows.length === SCAN.limit) this.#scattered = revision;
+      for (const { key, record } of page.rows) {
+        this.#records.set(`${revision} ${toOrder(key)}`, record);
+      }
+      return this.#records.get(name);
+    };
+    return this.#records.get(name) ?? (await this.#scans.run(null, Number.POSITIVE_INFINITY, scan));
+  }
+}
