@@ -67,6 +67,7 @@ const calls: Readonly<Record<string, (service: Service, caller: Caller) => unkno
   "security.members": ({ security }, caller) => security.members(caller, "cluster"),
   "maintenance.status": ({ maintenance }, caller) => maintenance.status(caller),
   "maintenance.hash": ({ maintenance }, caller) => maintenance.hash(caller),
+  "maintenance.hashAt": ({ maintenance }, caller) => maintenance.hashAt(caller, null, assert.fail),
   "maintenance.backup": ({ maintenance }, caller) => maintenance.backup(caller, null),
 };
 

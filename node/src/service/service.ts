@@ -143,7 +143,7 @@ export class Service {
     const queries = new MemberQueries(gate, ports.peers ?? noPeers);
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
     this.etcdMembers = new EtcdMembers(gate, queries, config);
-    this.maintenance = new Maintenance(gate, ports);
+    this.maintenance = new Maintenance(gate, { ...ports, tasks });
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
     this.health = new Health(node);
     this.facts = {

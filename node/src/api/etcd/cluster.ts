@@ -32,10 +32,11 @@ import {
   ETCD_VERSION,
   etcdError,
   etcdErrors,
+  hasLeft,
   type Method,
   unary,
 } from "../rpc/index.ts";
-import { toHeader } from "./keys.ts";
+import { fromRevision, toHeader } from "./keys.ts";
 
 function headerOf(call: Call) {
   return toHeader(call.service.gate.positionFor(callerOf(call)));
@@ -85,15 +86,21 @@ async function moveLeader(
 }
 
 /** Hashes everything that this node has applied. */
-function hash({ revision }: HashKVRequest, call: Call): HashKVResponse {
+function hash(_: HashRequest, call: Call): HashResponse {
   const found = call.service.maintenance.hash(callerOf(call));
-  if (revision > BigInt(found.revision)) {
-    throw new ApiError("REVISION_IN_FUTURE", `the store is at revision ${found.revision}`);
-  }
+  return { header: headerOf(call), hash: Number.parseInt(found.hash, 16) };
+}
+
+async function hashKeys({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
+  const asked = revision > 0n ? fromRevision(revision) : null;
+  const found = await call.service.maintenance.hashAt(callerOf(call), asked, () => {
+    if (call.client.destroyed) throw hasLeft();
+  });
   return {
     header: headerOf(call),
-    hash: Number.parseInt(found.hash, 16),
-    compactRevision: BigInt(found.compactRevision),
+    hash: found.hash,
+    // etcd reports -1 until the first compaction.
+    compactRevision: BigInt(found.compactRevision || -1),
     hashRevision: BigInt(found.revision),
   };
 }
@@ -143,10 +150,8 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
     [DefragmentRequest, DefragmentResponse],
     (_, call) => ({ header: headerOf(call) }),
   ),
-  "/etcdserverpb.Maintenance/Hash": unary([HashRequest, HashResponse], (_, call) =>
-    hash({ revision: 0n }, call),
-  ),
-  "/etcdserverpb.Maintenance/HashKV": unary([HashKVRequest, HashKVResponse], hash),
+  "/etcdserverpb.Maintenance/Hash": unary([HashRequest, HashResponse], hash),
+  "/etcdserverpb.Maintenance/HashKV": unary([HashKVRequest, HashKVResponse], hashKeys),
   "/etcdserverpb.Maintenance/MoveLeader": unary(
     [MoveLeaderRequest, MoveLeaderResponse],
     moveLeader,

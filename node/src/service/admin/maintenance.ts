@@ -1,19 +1,26 @@
 /** Maintenance of one node, like etcd's Maintenance service: its status, its hash and backups. */
 import type { Alarm, NodeStatus, StateHash } from "@kvcluster/protocol";
 import { type Config, effectiveConfig } from "../../config/index.ts";
-import { FEATURE_VERSION, FIRST_SETTINGS } from "../../kv/index.ts";
+import { FEATURE_VERSION, FIRST_SETTINGS, toRevision } from "../../kv/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Audit } from "../audit.ts";
 import type { Caller, Gate } from "../gate.ts";
+import { rejectionOf } from "../kv/writes.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import { Semaphore } from "../limits/semaphore.ts";
 import { catchUpForBackup } from "../replica/catch-up.ts";
 import type { StaleLimit } from "../replica/port.ts";
+import type { Sealer } from "../sealer.ts";
 import { Backup } from "./backup.ts";
 import { identityOf } from "./membership.ts";
+import { hashRevision } from "./revision-hash.ts";
 import { certificatesInUse, type PortCertificates, valueEncryptionOf } from "./security.ts";
 
 interface Ports {
   readonly config: Config;
   readonly version: string;
+  readonly sealer: Sealer;
+  readonly tasks: TaskQueue;
   readonly certificates?: PortCertificates;
   readonly audit?: Audit | null;
 }
@@ -22,6 +29,7 @@ interface Ports {
 export class Maintenance {
   readonly #gate: Gate;
   readonly #ports: Ports;
+  readonly #hashes = new Semaphore(1);
   #backupsOpen = 0;
 
   constructor(gate: Gate, ports: Ports) {
@@ -85,6 +93,33 @@ export class Maintenance {
       keys,
       hash: (hash >>> 0).toString(16).padStart(8, "0"),
     };
+  }
+
+  /**
+   * Hashes all keys at a revision, one call at a time (see revision-hash.ts). The caller must also
+   * be allowed to read every key, because a hash can confirm a guessed value.
+   *
+   * @param asked null: this node's revision
+   * @param checkCanceled throws if the client has left
+   * @throws ApiError DEADLINE_EXCEEDED if other hashes take too long, or as `hashRevision`
+   */
+  async hashAt(
+    caller: Caller,
+    asked: number | null,
+    checkCanceled: () => void,
+  ): Promise<{ hash: number; revision: number; compactRevision: number }> {
+    this.#gate.nodeForAdmin(caller);
+    const all = { start: new Uint8Array(0), end: new Uint8Array(0) };
+    const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [all] }]);
+    return await this.#hashes.run(caller.identity, caller.deadlineMs, async () => {
+      const { revision: latest, compactRevision } = await replica.summary();
+      const revision = toRevision(asked ?? latest);
+      if (revision < compactRevision) throw rejectionOf("REVISION_COMPACTED", latest);
+      // Another member may have acknowledged it.
+      if (revision > latest) await replica.readBarrier(caller.deadlineMs);
+      const hash = await hashRevision(revision, { ...this.#ports, replica, checkCanceled });
+      return { hash, revision, compactRevision };
+    });
   }
 
   /**

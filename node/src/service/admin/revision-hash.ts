@@ -1,0 +1,51 @@
+/**
+ * Hashes the keys that exist at a revision, for etcd's `HashKV`. The hash covers what a client can
+ * read: keys, decrypted values, revisions, versions and leases. So it doesn't depend on how far a
+ * member has come with a re-encryption or a compaction. Unlike etcd's, it omits older versions.
+ */
+import { createHash } from "node:crypto";
+import type { Revision } from "../../kv/index.ts";
+import { rejectionOf } from "../kv/writes.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import type { ReplicaPort } from "../replica/port.ts";
+import { openValue, type Sealer } from "../sealer.ts";
+
+/** One page is in memory at a time. A compaction doesn't end the scan while history is retained. */
+const PAGE = {
+  limit: 1000,
+  bytesMax: 1024 * 1024,
+  keysOnly: false,
+  countMax: 0,
+  window: "retained",
+} as const;
+
+interface HashPorts {
+  readonly replica: Pick<ReplicaPort, "scan">;
+  readonly sealer: Sealer;
+  readonly tasks: TaskQueue;
+  /** Called before each page. It throws to end the scan. */
+  readonly checkCanceled: () => void;
+}
+
+/**
+ * Returns the first 32 bits of a SHA-256 hash.
+ * @throws ApiError REVISION_COMPACTED, REVISION_IN_FUTURE, VALUE_UNREADABLE
+ */
+export async function hashRevision(revision: Revision, ports: HashPorts): Promise<number> {
+  const hash = createHash("sha256");
+  const end = new Uint8Array(0);
+  for (let start = end; ; ) {
+    ports.checkCanceled();
+    const page = await ports.replica.scan({ ...PAGE, start, end, revision });
+    if (page.type === "failed") throw rejectionOf(page.code, page.revision);
+    await ports.tasks.map(page.rows, ({ key, record }) => {
+      const value = openValue(ports.sealer, key, record.value);
+      const { createRevision, modRevision, version, lease } = record;
+      const fields = [key.length, value.length, createRevision, modRevision, version, lease];
+      hash.update(`${fields.join()};`).update(key).update(value);
+    });
+    const last = page.rows.at(-1);
+    if (!page.more || last === undefined) return hash.digest().readUInt32BE();
+    start = Buffer.concat([last.key, Buffer.alloc(1)]);
+  }
+}
