@@ -100,7 +100,7 @@ for (const streams of [1, 2_000]) {
     onCluster(
       async (cluster, t) => {
         const node = await cluster.leader();
-        const { term } = await cluster.at(node).status();
+        const term = await metric(node, "kvcluster_raft_term");
         const phase = phasesOf(t, node);
         for (const startRevision of [0n, 1n]) {
           using client = connectTo(cluster, node);
@@ -121,7 +121,7 @@ for (const streams of [1, 2_000]) {
             );
           });
         }
-        assert.equal((await cluster.at(node).status()).term, term);
+        assert.equal(await metric(node, "kvcluster_raft_term"), term);
       },
       { environment: environmentWith(1536), servesEtcd: true },
     ),

@@ -86,7 +86,7 @@ async function moveLeader(
 }
 
 /** Hashes everything that this node has applied. */
-function hash(_: HashRequest, call: Call): HashResponse {
+function hash(_: unknown, call: Call) {
   const found = call.service.maintenance.hash(callerOf(call));
   return { header: headerOf(call), hash: Number.parseInt(found.hash, 16) };
 }

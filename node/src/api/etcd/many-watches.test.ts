@@ -1,6 +1,7 @@
 /** What thousands of watches cost, in memory and in reads of the store. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import {
@@ -44,9 +45,13 @@ async function deleteAll(etcd: TestEtcd): Promise<bigint> {
   return (await etcd.ask(call, deleteOf("k/", "k0"))).header?.revision ?? 0n;
 }
 
-function heapBytes(): number {
+async function heapBytes(): Promise<number> {
   setFlagsFromString("--expose-gc");
-  runInNewContext("gc")();
+  // The test runner forgets a promise only in a turn after its collection.
+  for (let round = 0; round < 3; round += 1) {
+    await turn();
+    runInNewContext("gc")();
+  }
   return process.memoryUsage().heapUsed;
 }
 
@@ -60,9 +65,9 @@ test("watches share read barriers, and take no more heap than the budget charges
     return call;
   };
   const first = await open("first");
-  const before = heapBytes();
+  const before = await heapBytes();
   const second = await open("other");
-  const bytes = Math.round((heapBytes() - before) / count);
+  const bytes = Math.round(((await heapBytes()) - before) / count);
   t.diagnostic(`${bytes} bytes per watch`);
   assert.ok(bytes < etcd.service.memory.streams.bytes / (2 * count), `${bytes} bytes per watch`);
   assert.ok(etcd.node.memory.barriers < count / 2, `${etcd.node.memory.barriers} barriers`);

@@ -7,7 +7,7 @@ import { frame, makeServer, TestCall } from "../../../testing/api/grpc/etcd.ts";
 import { putOf } from "../../../testing/api/grpc/requests.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
 
-test("requests may be compressed with gzip, and the size limit applies to the result", async (t) => {
+test("requests may use gzip, and the size limit applies to the result", async (t) => {
   await using api = await makeApi();
   const server = makeServer(api);
   const session = connect(`http://${await server.listen("127.0.0.1", 0)}`);
