@@ -160,6 +160,7 @@ export const localCommands: Readonly<Record<string, readonly (readonly unknown[]
   "users retire": [[...policies, member]],
   "users remove": [[...policies, member]],
   "users list": [policies],
+  "snapshot import-etcd": [[file, slot("name", "http://127.0.0.1:2")]],
   "audit verify": [[file]],
   "peer-certs": [["--dir", slot("name", join(directory, "config/peers")), "--ttl", count, member]],
 };

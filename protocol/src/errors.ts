@@ -433,6 +433,31 @@ const serverErrors = {
       "leaves the data intact.",
     action: "Use another node. Upgrade this one and keep its volume.",
   },
+  IMPORT_IN_PROGRESS: {
+    status: 503,
+    title: "An import is in progress",
+    retryable: true,
+    meaning: "The store is importing the data of an etcd, and serves clients only afterwards.",
+    action:
+      "Finish `kv copy-etcd` or `kv snapshot import-etcd`. If the command was interrupted, run " +
+      "it again, or end the import with `kv copy-etcd --abandon`.",
+  },
+  IMPORT_CONFLICT: {
+    status: 409,
+    title: "Import conflicts with another writer",
+    retryable: false,
+    meaning: "A second import is running, or the store has had other writes. Nothing was changed.",
+    action: "Run one import at a time, into a new store.",
+  },
+  IMPORT_INVALID: {
+    status: 422,
+    title: "Imported data is invalid",
+    retryable: false,
+    meaning:
+      "The data exceeds a limit, or doesn't continue what was imported before, for example " +
+      "because etcd was restored meanwhile. Nothing was changed.",
+    action: "Raise the limit that the message names and retry, or import into a new store.",
+  },
   UPGRADE_PENDING: {
     status: 503,
     title: "Upgrade is not complete",

@@ -108,9 +108,15 @@ export interface Alarm {
    *   other nodes.
    * - `DISK_LOW`: the disk is filling up, and clients that write a lot are rejected.
    * - `AUDIT_LOG_BLOCKED`: the audit log can't be written, so audited requests are rejected.
+   * - `IMPORT_IN_PROGRESS`: an import from etcd is unfinished, so other writes are rejected.
    * - `WRITES_FAILING`: writes keep timing out or are rejected, for any reason.
    */
-  readonly code: "DISK_FULL" | "DISK_LOW" | "AUDIT_LOG_BLOCKED" | "WRITES_FAILING";
+  readonly code:
+    | "DISK_FULL"
+    | "DISK_LOW"
+    | "AUDIT_LOG_BLOCKED"
+    | "IMPORT_IN_PROGRESS"
+    | "WRITES_FAILING";
   /** The effect and the remedy. Doesn't change while the alarm lasts. */
   readonly message: string;
 }
@@ -120,6 +126,7 @@ const alarmsField = Type.Array(
       Type.Literal("DISK_FULL"),
       Type.Literal("DISK_LOW"),
       Type.Literal("AUDIT_LOG_BLOCKED"),
+      Type.Literal("IMPORT_IN_PROGRESS"),
       Type.Literal("WRITES_FAILING"),
     ]),
     message: Type.String(),

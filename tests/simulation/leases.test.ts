@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command, CommandResult } from "../../node/src/kv/index.ts";
+import { SAMPLE_IMPORT, SAMPLE_LEASE } from "../../node/testing/kv/sample-import.ts";
 import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
 
 const LEASE = 2n ** 64n - 1n;
@@ -61,9 +62,9 @@ class Owner {
     }
   }
 
-  hasKey(): boolean {
+  hasKey(key = KEY): boolean {
     const [at = 0] = this.#trio.living;
-    return this.#trio.replica(at).reader.getMany([KEY])[0] !== undefined;
+    return this.#trio.replica(at).reader.getMany([key])[0] !== undefined;
   }
 }
 
@@ -137,5 +138,31 @@ for (const [what, change] of Object.entries(changes)) {
       await trio.time.pass(1000 * TERM_MS);
     }
     assert.ok(owner.nowMs - owner.renewedAtMs >= TTL_MS);
+  });
+}
+
+for (const [what, change] of Object.entries({ ...changes, stay: async () => undefined })) {
+  test(`an import blocks writes and expiries until it ends, while leaders ${what}`, async () => {
+    const trio = await startTrio();
+    const owner = new Owner(trio);
+    const stray = { type: "put", key: KEY, value: KEY, condition: { type: "none" } } as const;
+    const { remainingMs } = SAMPLE_LEASE;
+    for (const command of SAMPLE_IMPORT) {
+      const result = await owner.propose(command);
+      assert.equal(result.type, "settings");
+      if (command.step.type === "finish") break;
+      await change(trio, owner);
+      assert.deepEqual(await owner.propose(command), result, "a retry");
+      const rival = { ...command, run: "another" };
+      assert.partialDeepStrictEqual(await owner.propose(rival), { code: "IMPORT_CONFLICT" });
+      assert.partialDeepStrictEqual(await owner.propose(stray), { code: "IMPORT_IN_PROGRESS" });
+      await trio.time.pass(2000 * remainingMs);
+    }
+    const finishedAtMs = owner.nowMs;
+    await change(trio, owner);
+    assert.partialDeepStrictEqual(await owner.propose(stray), { type: "put", revision: 31 });
+    await trio.time.runUntil(() => !owner.hasKey(Buffer.from("a")), WITHIN_US);
+    const lastedMs = owner.nowMs - finishedAtMs;
+    assert.ok(lastedMs >= remainingMs && lastedMs < 2 * remainingMs, `it lasted ${lastedMs} ms`);
   });
 }

@@ -110,13 +110,26 @@ export function addCopyEtcdCommand(program: Command, streams: CliStreams): void 
     )
     .option("--prefix <prefix>", "only keys that start with this", "")
     .option("--follow", "then copy changes as they happen, until Ctrl-C")
+    .option("--keep-revisions", "fail unless revisions can be kept, which needs a new KVCluster")
+    .option("--abandon", "end an interrupted import without the source, and keep what was copied")
     .option("--delete-others", "delete keys that only the target has")
     .option("--from-user-file <file>", "NAME:PASSWORD for the source")
     .option("--from-ca-file <file>", "CA certificates of the source, PEM")
     .option("--from-cert-file <file>", "client certificate for the source, PEM")
     .option("--from-key-file <file>", "its private key, PEM")
-    .option("--to-user-file <file>", "NAME:PASSWORD, for an etcd instead of a KVCluster")
+    .option("--to-user-file <file>", "NAME:PASSWORD, for the target, instead of a token")
     .action(actionOf(streams, copyEtcd));
+}
+
+export function addImportEtcdCommand(snapshot: Command, streams: CliStreams): void {
+  const run = lazily(async () => (await import("../copy-etcd/command.ts")).importSnapshot);
+  snapshot
+    .command("import-etcd <file> <to>")
+    .description(
+      "import an etcd snapshot into a new KVCluster, with its revisions, history and leases.\n" +
+        "<to> has URLs of the port for etcd clients. Run it again to continue.",
+    )
+    .action(actionOf(streams, run));
 }
 
 export function addShellCommand(program: Command, streams: CliStreams, parts: ShellParts): void {

@@ -13,6 +13,7 @@ import { snapshotToolCommand } from "../installed.ts";
 import { actionOf, type Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
+import { addImportEtcdCommand } from "./lazy.ts";
 
 interface SaveFlags {
   readonly stale?: boolean;
@@ -126,4 +127,5 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
     .description("write a backup of a stopped member, with every entry in its log applied")
     .option("--dry-run", "only report what the directory contains")
     .action(actionOf(streams, salvage));
+  addImportEtcdCommand(group, streams);
 }

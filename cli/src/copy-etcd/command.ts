@@ -1,19 +1,29 @@
-/** `kv copy-etcd`: moves the data of an etcd into a KVCluster while both are in use, or back. */
-import { readFile } from "node:fs/promises";
+/** `kv copy-etcd` and `kv snapshot import-etcd`: their flags, signals and output. */
+import { open, readFile } from "node:fs/promises";
+import { status } from "@grpc/grpc-js";
 import type { TlsSettings } from "@kvcluster/client";
-import { createTokenSource } from "@kvcluster/client/internal";
+import { createTokenSource, pause } from "@kvcluster/client/internal";
 import { type Stops, withStops } from "../commands/lock.ts";
 import { UsageError } from "../exit-codes.ts";
 import { Progress } from "../output/progress.ts";
 import { type Session, show } from "../session.ts";
+import { assertNamed } from "../settings.ts";
 import { write } from "../streams.ts";
-import { EtcdClient, type EtcdClientOptions } from "./etcd-client.ts";
-import { type Compared, EtcdCopy } from "./etcd-copy.ts";
+import type { Compared, Copy } from "./copy.ts";
+import { EtcdClient, type EtcdClientOptions, EtcdError } from "./etcd-client.ts";
 import { rangeOfPrefix } from "./etcd-keys.ts";
+import { createStepper, findObstacle, Import, readProgress } from "./import.ts";
+import { LiveSource } from "./live-source.ts";
+import { Merge } from "./merge.ts";
+import { SnapshotSource } from "./snapshot-source.ts";
+
+const LAG_INTERVAL_MS = 1_000;
 
 interface CopyFlags {
   readonly prefix: string;
   readonly follow?: boolean;
+  readonly keepRevisions?: boolean;
+  readonly abandon?: boolean;
   readonly deleteOthers?: boolean;
   readonly fromUserFile?: string;
   readonly fromCaFile?: string;
@@ -60,7 +70,7 @@ async function sourceOptions(urls: string, flags: CopyFlags): Promise<EtcdClient
 
 async function targetOptions(
   urls: string,
-  { toUserFile }: CopyFlags,
+  { toUserFile }: Pick<CopyFlags, "toUserFile">,
   { clientOptions: { auth = null, tls = {} } }: Session,
 ): Promise<EtcdClientOptions> {
   const endpoints = parseUrls(urls, "the target");
@@ -69,73 +79,166 @@ async function targetOptions(
   return { endpoints, tls, getToken: () => tokens.token() };
 }
 
+interface Run {
+  readonly session: Session;
+  readonly flags: CopyFlags;
+  readonly source: LiveSource;
+  readonly target: EtcdClient;
+  readonly stops: Stops;
+  readonly abort: () => void;
+}
+
 export async function copyEtcd(
   session: Session,
   [from = "", to = ""]: readonly string[],
   flags: CopyFlags,
 ): Promise<void> {
-  const source = new EtcdClient(await sourceOptions(from, flags));
+  const client = new EtcdClient(await sourceOptions(from, flags));
+  const range = rangeOfPrefix(Buffer.from(flags.prefix));
+  const source = new LiveSource(client, range, (text) => note(session, text));
   const target = new EtcdClient(await targetOptions(to, flags, session));
-  const progress = new Progress(session, "compared");
-  const copy = new EtcdCopy({
-    source,
-    target,
-    range: rangeOfPrefix(Buffer.from(flags.prefix)),
-    deletes: flags.deleteOthers === true,
-    onKey: () => progress.add(1, null),
-  });
   const abort = (): void => {
-    for (const client of [source, target]) client.close();
+    for (const one of [client, target]) one.close();
   };
-  const follows = flags.follow === true;
   await withStops(async (stops) => {
     stops.pass = abort;
-    try {
-      // The two addresses are easily swapped.
-      if (flags.deleteOthers === true) await copy.assertSourceHasKeys();
-      await run(copy, { session, follows, stops, abort });
-    } finally {
-      abort();
-    }
+    const run = { session, flags, source, target, stops, abort };
+    await (flags.abandon === true ? abandon(run) : copyAll(run)).finally(abort);
   });
 }
 
-interface Run {
-  readonly session: Session;
-  readonly follows: boolean;
-  readonly stops: Stops;
-  readonly abort: () => void;
+export async function importSnapshot(
+  session: Session,
+  [path = "", to = ""]: readonly string[],
+): Promise<void> {
+  assertNamed("the file", path);
+  const target = new EtcdClient(await targetOptions(to, {}, session));
+  await using file = await open(path);
+  const source = await SnapshotSource.open(file);
+  const [skippedUsers, skippedRoles] = [source.names("authUsers"), source.names("authRoles")];
+  try {
+    const copy = await Import.begin({ source, target, onKey: countKeys(session) });
+    await report(session, await copy.finish(), {
+      keepsRevisions: true,
+      skippedUsers,
+      skippedRoles,
+    });
+  } finally {
+    target.close();
+  }
+  for (const [kind, names] of Object.entries({ users: skippedUsers, roles: skippedRoles })) {
+    if (names.length > 0) await note(session, `Skipped ${kind}: ${JSON.stringify(names)}`);
+  }
 }
 
-async function run(copy: EtcdCopy, { session, follows, stops, abort }: Run): Promise<void> {
-  const finish = new AbortController();
-  const work = async (): Promise<Compared> => {
-    for (;;) {
-      // Only a comparison that begins after the signal has all changes from before it.
-      const isLast = !follows || finish.signal.aborted;
-      const compared = await copy.synchronize();
-      if (isLast) return compared;
-      // The first signal from now on begins the last comparison, and the next one ends that, too.
-      stops.pass = () => (finish.signal.aborted ? abort() : finish.abort());
-      if (!finish.signal.aborted) await note(session, `${describe(compared)}. ${FINISHING}`);
-      if (compared.additional > 0) await note(session, `But ${describeOthers(compared)}`);
-      await copy.follow(compared.revision, finish.signal, (revision) =>
-        showLine(session, `copied revision ${revision}`),
-      );
-      if (finish.signal.aborted) await note(session, "Comparing the stores a last time.");
-    }
-  };
-  const ended = new AbortController();
-  const leases = copy.keepLeases(ended.signal);
-  const failed = leases.then(() => Promise.reject(new Error("leases aren't renewed any more")));
+async function abandon({ session, target }: Run): Promise<void> {
+  const progress = await readProgress(target);
+  if (!progress.isActive) throw new Error("the target has no unfinished import");
+  await createStepper(target, progress)({ $case: "finish", value: {} });
+  const { revision, isLoading } = progress;
+  const state = isLoading ? "only some of the keys" : `unverified data up to revision ${revision}`;
+  const document = { revision: Number(revision), isLoading };
+  await session.print(document, `The target accepts clients now, with ${state}`);
+}
+
+/** Why the copy can't keep revisions, or null if it can. @throws Error if it can't merge either */
+async function findReasonToMerge({ source, target, flags }: Run): Promise<string | null> {
+  const id = await source.identify();
   try {
-    await report(session, await Promise.race([work(), failed]));
+    const progress = await readProgress(target);
+    const obstacle = findObstacle(progress, id);
+    if (obstacle === null) return null;
+    if (progress.isActive) throw new Error(`${obstacle}: finish that import, or use --abandon`);
+    if (progress.source !== id || flags.deleteOthers === true) return obstacle;
+    throw new Error(`${obstacle}: use a new store, or --delete-others to overwrite its changes`);
+  } catch (error) {
+    const code = error instanceof EtcdError ? error.status : null;
+    if (code === status.UNIMPLEMENTED) return "the target isn't a KVCluster";
+    if (code === status.PERMISSION_DENIED) return "the token lacks admin, or write on all keys";
+    throw error;
+  }
+}
+
+async function openCopy(run: Run): Promise<Copy> {
+  const { session, flags, source, target } = run;
+  const options = { source, target, onKey: countKeys(session) };
+  const reason = await findReasonToMerge(run);
+  const onLateWrite = async (key: Uint8Array): Promise<void> => {
+    const problem = `a client still writes to the source, for example to ${show(key)}`;
+    if (flags.follow === true) throw new Error(`${problem}: stop it, and run this again`);
+    await note(session, `The copy will lack later changes: ${problem}.`);
+  };
+  if (reason === null) {
+    await note(
+      session,
+      "Keeping revisions. The target rejects clients until the copy is finished.",
+    );
+    return await Import.begin({ ...options, onLateWrite });
+  }
+  if (flags.keepRevisions === true) throw new Error(`revisions can't be kept: ${reason}`);
+  await note(session, `Keys get new revisions, in their order of creation, because ${reason}.`);
+  const merge = new Merge({ ...options, deletes: flags.deleteOthers === true });
+  // The two addresses are easily swapped.
+  if (flags.deleteOthers === true) await merge.assertSourceHasKeys();
+  return merge;
+}
+
+async function copyAll(run: Run): Promise<void> {
+  const copy = await openCopy(run);
+  const ended = new AbortController();
+  const work = async (): Promise<void> => {
+    if (run.flags.follow === true) await followUntilSignal(copy, run);
+    const compared = await copy.finish();
+    ended.abort();
+    await report(run.session, compared, { keepsRevisions: copy instanceof Import });
+  };
+  const background = [showLag(copy, run, ended.signal)];
+  if (copy instanceof Merge) background.push(copy.keepLeases(ended.signal));
+  const working = work();
+  try {
+    await Promise.race([working, Promise.all([working, ...background])]);
   } finally {
     ended.abort();
-    // A renewal may be waiting for a store that doesn't respond.
-    abort();
-    await leases.catch(() => undefined);
   }
+}
+
+async function followUntilSignal(copy: Copy, run: Run): Promise<void> {
+  const { session, stops, abort } = run;
+  const finish = new AbortController();
+  while (!finish.signal.aborted) {
+    const compared = await copy.synchronize();
+    if (finish.signal.aborted) break;
+    // The first signal from now on begins the last comparison, and the next one ends that, too.
+    stops.pass = () => (finish.signal.aborted ? abort() : finish.abort());
+    await note(session, `${describe(compared)}. ${FINISHING}`);
+    if (compared.additional > 0) await note(session, `But ${describeOthers(compared)}`);
+    await copy.follow(finish.signal);
+  }
+  await note(session, `${await describeLag(copy, run)}. Comparing the stores a last time.`);
+}
+
+async function describeLag(copy: Copy, { source }: Run): Promise<string> {
+  const lag = Math.max(0, Number((await source.newestRevision()) - copy.revision));
+  return `Copied revision ${copy.revision}, lag: ${lag} revisions behind the source`;
+}
+
+async function showLag(copy: Copy, run: Run, signal: AbortSignal): Promise<void> {
+  const print = run.session.streams.stderr.isTTY === true ? showLine : note;
+  let shown = "";
+  for (
+    await pause(LAG_INTERVAL_MS, signal);
+    !signal.aborted;
+    await pause(LAG_INTERVAL_MS, signal)
+  ) {
+    const text = await describeLag(copy, run);
+    if (text !== shown && copy.revision > 0n && !signal.aborted) await print(run.session, text);
+    shown = text;
+  }
+}
+
+function countKeys(session: Session): () => Promise<void> {
+  const progress = new Progress(session, "compared");
+  return () => progress.add(1, null);
 }
 
 /** On a terminal, one line shows how far the copy is. */
@@ -161,9 +264,9 @@ function describeOthers({ additional, firstAdditional }: Compared): string {
   return `the target has ${additional} more keys${first}: --delete-others deletes them`;
 }
 
-async function report(session: Session, compared: Compared): Promise<void> {
+async function report(session: Session, compared: Compared, details: object): Promise<void> {
   const { keys, revision, changed, additional } = compared;
-  const document = { keys, revision: Number(revision), changed, additional };
+  const document = { keys, revision: Number(revision), changed, additional, ...details };
   await showLine(session, "");
   await session.print(document, describe(compared));
   if (additional > 0) throw new Error(describeOthers(compared));

@@ -29,6 +29,7 @@ const FIRST_CALL_RETRY_MS = 2_000;
 const RETRY_PAUSE_MS = 250;
 const CALL_MS_MAX = 20_000;
 const CONNECT_MS_MAX = 5_000;
+const CONCURRENT_CALLS_MAX = 32;
 const WATCH_METHOD = "etcdserverpb.Watch/Watch";
 
 const channelOptions: ClientOptions = {
@@ -102,6 +103,24 @@ export interface EtcdClientOptions {
   readonly user?: { readonly name: string; readonly password: string };
 }
 
+interface WatchOptions {
+  readonly signal: AbortSignal;
+  /** How often the watch's progress is requested. */
+  readonly progressMs: number;
+}
+
+/** Makes a call for each item, a few at a time. */
+export async function mapCalls<T, R>(
+  items: readonly T[],
+  call: (item: T) => Promise<R>,
+): Promise<readonly R[]> {
+  const results: R[] = [];
+  for (let at = 0; at < items.length; at += CONCURRENT_CALLS_MAX) {
+    results.push(...(await Promise.all(items.slice(at, at + CONCURRENT_CALLS_MAX).map(call))));
+  }
+  return results;
+}
+
 type Codecs<Request, Response> = readonly [Message<Request>, Message<Response>];
 
 function serializerOf<T>(codec: Message<T>): (message: T) => Buffer {
@@ -122,7 +141,10 @@ function fromGrpc(error: unknown): unknown {
 
 /** Whether a retry may succeed. */
 function isTransient(error: unknown): boolean {
-  return !(error instanceof EtcdError) || TRANSIENT.has(error.status) || error.isOverloaded;
+  if (!(error instanceof EtcdError)) return true;
+  // During a key rotation, a retry is encrypted with the new key.
+  const isRotating = error.message.includes("SEALING_KEY_MISSING");
+  return TRANSIENT.has(error.status) || error.isOverloaded || isRotating;
 }
 
 function createGrpcClient(endpoint: string, tls: TlsSettings): Client {
@@ -188,7 +210,7 @@ class Connection {
   async *watch(
     request: WatchCreateRequest,
     metadata: Metadata,
-    signal: AbortSignal,
+    { signal, progressMs }: WatchOptions,
   ): AsyncGenerator<WatchResponse, void, void> {
     signal.throwIfAborted();
     const call = this.#client.makeBidiStreamRequest(
@@ -202,12 +224,21 @@ class Connection {
     call.on("error", () => undefined);
     signal.addEventListener("abort", cancel, { once: true });
     this.#calls.add(call);
+    let isWaiting = false;
+    const timer = setInterval(() => {
+      if (isWaiting) call.write({ requestUnion: { $case: "progressRequest", value: {} } });
+    }, progressMs);
     try {
       call.write({ requestUnion: { $case: "createRequest", value: request } });
-      yield* call;
+      for await (const response of call) {
+        isWaiting = false;
+        yield response;
+        isWaiting = true;
+      }
     } catch (error) {
       throw fromGrpc(error);
     } finally {
+      clearInterval(timer);
       signal.removeEventListener("abort", cancel);
       this.#calls.delete(call);
       cancel();
@@ -276,18 +307,20 @@ export class EtcdClient {
    */
   async *watch(
     request: WatchCreateRequest,
-    signal: AbortSignal,
+    options: WatchOptions,
   ): AsyncGenerator<WatchResponse, void, void> {
     const failovers = this.#failovers;
     try {
       const metadata = await this.#authenticate();
-      for await (const response of this.#connect().watch(request, metadata, signal)) {
+      // A member that is cut off then ends the watch instead of staying silent.
+      metadata.set("hasleader", "true");
+      for await (const response of this.#connect().watch(request, metadata, options)) {
         // The next connection authenticates again.
         if (response.canceled && TOKEN_EXPIRED.test(response.cancelReason)) break;
         yield response;
       }
     } catch (error) {
-      if (signal.aborted) return;
+      if (options.signal.aborted) return;
       if (!isTransient(error)) throw this.#explain(WATCH_METHOD, error);
     }
     this.#failOver(failovers);

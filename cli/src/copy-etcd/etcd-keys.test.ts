@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KeyValue } from "@kvcluster/protocol/etcd";
-import { type Comparison, compareKeys, rangeOfPrefix } from "./etcd-keys.ts";
+import { hasSameContent, type Pair, pairKeys, rangeOfPrefix } from "./etcd-keys.ts";
+import { countInOrder } from "./merge.ts";
 
 function entry(key: string, value = "v", lease = 0n): KeyValue {
   return {
@@ -18,10 +19,20 @@ async function* read(...entries: readonly KeyValue[]): AsyncGenerator<KeyValue, 
   yield* entries;
 }
 
-function describe(compared: Comparison): string {
-  const key = compared.type === "additional" ? compared.key : compared.kv.key;
-  return `${compared.type} ${Buffer.from(key).toString()}`;
+function describe({ key, original, copy }: Pair): string {
+  if (original === null) return `additional ${key}`;
+  if (copy === null) return `missing ${key}`;
+  return `${hasSameContent(original, copy) ? "same" : "different"} ${key}`;
 }
+
+test("keys are created again from the first one that is missing, tied or out of order", () => {
+  const count = (...copies: (bigint | null)[]): number =>
+    countInOrder([2n, 3n, 3n, 4n].map((original, at) => ({ original, copy: copies[at] ?? null })));
+  assert.equal(count(10n, 12n, 11n, 13n), 4);
+  assert.equal(count(10n, 12n, 11n, 12n), 3);
+  assert.equal(count(10n, 11n, null, 13n), 1);
+  assert.equal(count(10n, 9n, 9n, 13n), 1);
+});
 
 test("stores are compared key by key: names, values and leases", async () => {
   const source = read(entry("a"), entry("b"), entry("c", "new"), entry("d", "v", 7n), entry("f"));
@@ -34,7 +45,7 @@ test("stores are compared key by key: names, values and leases", async () => {
     entry("g"),
   );
   const found: string[] = [];
-  for await (const compared of compareKeys(source, target)) found.push(describe(compared));
+  for await (const compared of pairKeys(source, target)) found.push(describe(compared));
   const expected = ["missing a", "same b", "different c", "different d", "additional e", "same f"];
   assert.deepEqual(found, [...expected, "additional g"]);
 });

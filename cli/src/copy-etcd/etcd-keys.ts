@@ -16,6 +16,7 @@ import { type EtcdClient, EtcdError } from "./etcd-client.ts";
 const PAGE_BYTES = 1024 * 1024;
 /** The next keys may have the longest values, and etcd has a whole page in memory. */
 const PAGE_KEYS_MAX = 500;
+const KEY_OVERHEAD_BYTES = 48;
 const FIRST_PAGE_KEYS = 16;
 /** etcd's own limits of a transaction, by default. */
 const TRANSACTION_OPERATIONS_MAX = 128;
@@ -65,14 +66,36 @@ async function readPage(
   });
 }
 
-/** The newest revision of the store. Reads only in the range: other keys may be forbidden. */
-export async function newestRevision(client: EtcdClient, range: Range): Promise<bigint> {
-  const { header } = await readPage(client, range, { limit: 1, revision: 0n });
-  return header?.revision ?? 0n;
+/** @param revision 0: the newest */
+export function readKey(
+  client: EtcdClient,
+  key: Uint8Array,
+  revision: bigint,
+): Promise<RangeResponse> {
+  return readPage(client, { start: key, end: nothing }, { limit: 1, revision });
 }
 
-function bytesOf(kvs: readonly KeyValue[]): number {
-  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
+export function isInRange(key: Uint8Array, { start, end }: Range): boolean {
+  const isOpen = end.length === 1 && end[0] === 0;
+  return Buffer.compare(key, start) >= 0 && (isOpen || Buffer.compare(key, end) < 0);
+}
+
+/** A key as a string that sorts like its bytes. */
+export function nameOf({ key }: Pick<KeyValue, "key">): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}
+
+/** A deleted key, as in etcd's events. */
+export function deletionOf(key: Uint8Array): KeyValue {
+  return { key, value: nothing, createRevision: 0n, modRevision: 0n, version: 0n, lease: 0n };
+}
+
+/** About the size of these keys in a message. */
+export function bytesOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce(
+    (sum, { key, value }) => sum + KEY_OVERHEAD_BYTES + key.length + value.length,
+    1,
+  );
 }
 
 /** @param revision 0: whatever is newest when a page is read */
@@ -103,34 +126,47 @@ export async function* readKeys(
 
 /** What must be done to one key. */
 export type Write =
-  | { readonly type: "put"; readonly kv: Pick<KeyValue, "key" | "value" | "lease"> }
+  | {
+      readonly type: "put";
+      readonly kv: Pick<KeyValue, "key" | "value" | "lease">;
+      /** If the put creates the key: its create revision in the source. */
+      readonly createdAt: bigint | null;
+    }
   | { readonly type: "delete"; readonly key: Uint8Array };
 
-/** What the target has of a key. */
-export type Comparison =
-  | { readonly type: "same" | "missing" | "different"; readonly kv: KeyValue }
-  | { readonly type: "additional"; readonly key: Uint8Array };
+/** A key in the source and in the target; null where it's missing. */
+export interface Pair {
+  readonly key: Uint8Array;
+  readonly original: KeyValue | null;
+  readonly copy: KeyValue | null;
+}
 
-function isSame(one: KeyValue, other: KeyValue): boolean {
+/** Compares values and leases. */
+export function hasSameContent(one: KeyValue, other: KeyValue): boolean {
   return one.lease === other.lease && Buffer.compare(one.value, other.value) === 0;
 }
 
-/** Both have their keys in order. */
-export async function* compareKeys(
+/** Also compares revisions and versions. */
+export function isIdentical(one: KeyValue, other: KeyValue): boolean {
+  const fields = ["createRevision", "modRevision", "version"] as const;
+  return fields.every((field) => one[field] === other[field]) && hasSameContent(one, other);
+}
+
+/** Joins two lists that are in key order. */
+export async function* pairKeys(
   source: AsyncIterator<KeyValue, void>,
   target: AsyncIterator<KeyValue, void>,
-): AsyncGenerator<Comparison, void, void> {
+): AsyncGenerator<Pair, void, void> {
   let [ours, theirs] = [await source.next(), await target.next()];
-  while (!ours.done || !theirs.done) {
+  for (;;) {
     const order = orderOf(ours, theirs);
-    if (!theirs.done && order > 0) yield { type: "additional", key: theirs.value.key };
-    else if (!ours.done && order < 0) yield { type: "missing", kv: ours.value };
-    else if (!ours.done && !theirs.done) {
-      const [kv, other] = [ours.value, theirs.value];
-      yield { type: isSame(kv, other) ? "same" : "different", kv };
-    }
-    if (order <= 0) ours = await source.next();
-    if (order >= 0) theirs = await target.next();
+    const original = ours.done || order > 0 ? null : ours.value;
+    const copy = theirs.done || order < 0 ? null : theirs.value;
+    const key = (original ?? copy)?.key;
+    if (key === undefined) return;
+    yield { key, original, copy };
+    if (original !== null) ours = await source.next();
+    if (copy !== null) theirs = await target.next();
   }
 }
 
@@ -176,13 +212,18 @@ function explain(error: unknown, writes: readonly Write[]): unknown {
   return new EtcdError(error.status, `${error.message}: ${keys}`, { cause: error });
 }
 
-/** Writes in as few transactions as possible. Changes of one revision stay together if they fit. */
+/**
+ * Writes in as few transactions as possible. Changes of one revision stay together if they fit, and
+ * keys that were created in different revisions never share one.
+ */
 export class Writer {
   readonly #client: EtcdClient;
   readonly #copyLease: (id: bigint) => Promise<boolean>;
-  /** By key, in hexadecimal: a transaction can't write a key twice. */
+  /** By key: a transaction can't write a key twice. */
   #waiting = new Map<string, Write>();
   #bytes = 0;
+  /** The `createdAt` of the waiting creations. */
+  #createdAt: bigint | null = null;
 
   /** @param copyLease called if the target lacks a lease; false: it has ended in the source, too */
   constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>) {
@@ -192,10 +233,12 @@ export class Writer {
 
   async add(writes: readonly Write[]): Promise<void> {
     const bytes = writes.reduce((sum, write) => sum + sizeOf(write), 0);
-    if (!this.#hasRoom(writes.length, bytes)) await this.flush();
+    const fits = this.#hasRoom(writes.length, bytes) && writes.every((one) => this.#canJoin(one));
+    if (!fits) await this.flush();
     for (const write of writes) {
-      if (!this.#hasRoom(1, sizeOf(write))) await this.flush();
-      this.#waiting.set(Buffer.from(keyOf(write)).toString("hex"), write);
+      if (!this.#hasRoom(1, sizeOf(write)) || !this.#canJoin(write)) await this.flush();
+      this.#waiting.set(nameOf({ key: keyOf(write) }), write);
+      if (write.type === "put") this.#createdAt ??= write.createdAt;
       this.#bytes += sizeOf(write);
     }
   }
@@ -204,6 +247,7 @@ export class Writer {
     let writes: readonly Write[] = [...this.#waiting.values()];
     this.#waiting = new Map();
     this.#bytes = 0;
+    this.#createdAt = null;
     for (let tries = 1; writes.length > 0; tries += 1) {
       const request = { compare: [], success: writes.map(toOperation), failure: [] };
       const codecs = [TxnRequest, TxnResponse] as const;
@@ -227,6 +271,13 @@ export class Writer {
       checked.push(isGone ? { type: "delete", key: keyOf(write) } : write);
     }
     return checked;
+  }
+
+  /** A creation also must not replace the waiting delete of its key. */
+  #canJoin(write: Write): boolean {
+    if (write.type === "delete" || write.createdAt === null) return true;
+    const isSameRevision = this.#createdAt === null || this.#createdAt === write.createdAt;
+    return isSameRevision && !this.#waiting.has(nameOf(write.kv));
   }
 
   #hasRoom(operations: number, bytes: number): boolean {

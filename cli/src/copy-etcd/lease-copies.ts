@@ -12,10 +12,8 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "@kvcluster/protocol/etcd";
-import { type EtcdClient, EtcdError } from "./etcd-client.ts";
+import { type EtcdClient, EtcdError, mapCalls } from "./etcd-client.ts";
 
-/** Concurrent calls. */
-const CALLS_MAX = 32;
 /** A copy is renewed after this share of its TTL. */
 const RENEWED_AFTER = 1 / 3;
 
@@ -67,13 +65,13 @@ export class LeaseCopies {
   /** Renews what is due, also while the source doesn't respond. */
   async renew(nowMs: number): Promise<void> {
     const due = [...this.#copies].filter(([, { renewAtMs }]) => renewAtMs <= nowMs);
-    await forEach(due, (one) => this.#renewOne(one, nowMs));
+    await mapCalls(due, (one) => this.#renewOne(one, nowMs));
   }
 
   /** Revokes the copies of leases that have expired in the source. */
   async revokeEnded(): Promise<void> {
     const unsure = [...this.#copies].filter(([, { isUnsure }]) => isUnsure);
-    await forEach(unsure, async ([id, copy]) => {
+    await mapCalls(unsure, async ([id, copy]) => {
       copy.isUnsure = false;
       if ((await this.#originalTtl(id)) !== null) return;
       this.#copies.delete(id);
@@ -132,10 +130,4 @@ export class LeaseCopies {
 
 function renewalAfter(nowMs: number, ttlSeconds: bigint): number {
   return nowMs + Number(ttlSeconds) * 1_000 * RENEWED_AFTER;
-}
-
-async function forEach<T>(all: readonly T[], task: (one: T) => Promise<void>): Promise<void> {
-  for (let from = 0; from < all.length; from += CALLS_MAX) {
-    await Promise.all(all.slice(from, from + CALLS_MAX).map(task));
-  }
 }

@@ -47,8 +47,10 @@ export function settingsAfter(
 ): ClusterSettings | null {
   const { settings } = view;
   switch (command.type) {
-    case "changeSettings":
-      return changedSettings(view, command, configurationIndex);
+    case "changeSettings": {
+      const changed = changedSettings(view, command, configurationIndex);
+      return changed && settings.import ? { ...changed, import: settings.import } : changed;
+    }
     case "beginReencryption":
     case "reencrypt": {
       const reencryption = reencryptionAfter(view, command);

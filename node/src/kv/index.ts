@@ -41,6 +41,7 @@ export {
   encodeIdempotencyRecord,
   encodeRecordBlock,
 } from "./codec/idempotency.ts";
+export { readImportState, writeImportState } from "./codec/import.ts";
 export { decodeLease, encodeLease } from "./codec/lease.ts";
 export {
   findPackedRecord,
@@ -128,6 +129,10 @@ export type {
   DeleteOperation,
   IdempotencyMark,
   IdempotencyRecord,
+  ImportCommand,
+  ImportedChange,
+  ImportState,
+  ImportStep,
   KeySpan,
   KvRecord,
   Lease,

@@ -187,6 +187,66 @@ export interface ClusterSettings {
   readonly sealingKey: SealingKey | null;
   /** Absent: values may be encrypted with any key. It begins again with each new sealing key. */
   readonly reencryption?: Reencryption;
+  /** The latest import. Only `import` commands change it. */
+  readonly import?: ImportState;
+}
+
+/** The progress of an import from etcd (apply/import.ts). */
+export interface ImportState {
+  /** Identifies the etcd and the key range. Opaque here. */
+  readonly source: string;
+  /** Of the latest step. */
+  readonly run: string;
+  readonly sequence: number;
+  /** Other writes are rejected, and leases don't expire. */
+  readonly isActive: boolean;
+  /** The records of `base` may be incomplete. */
+  readonly isLoading: boolean;
+  /** The latest imported revision, and how many of its changes have been replayed. */
+  readonly revision: Revision;
+  readonly changes: number;
+  /** The revision at which the imported history starts. */
+  readonly base: Revision;
+  /** The store was complete at this revision, so a loaded record must be newer. */
+  readonly floor: Revision;
+}
+
+/** A record from etcd. Version 0 is a deletion at `modRevision`. */
+export interface ImportedChange extends KvRecord {
+  readonly key: Uint8Array;
+}
+
+/** A lease from etcd. Its remaining time counts from the end of the import. */
+export interface ImportedLease {
+  readonly lease: bigint;
+  /** 0: the lease has ended. */
+  readonly ttlMs: number;
+  readonly remainingMs: number;
+}
+
+export type ImportStep =
+  /** Needs a store that has had no writes, except those imported from `source`. */
+  | { readonly type: "begin"; readonly source: string }
+  /** Jumps to a later revision and compacts there. `load` steps follow. */
+  | { readonly type: "rebase"; readonly revision: Revision }
+  /** Sets records as of the base revision, without events. */
+  | { readonly type: "load"; readonly changes: readonly ImportedChange[] }
+  /** Applies changes at their own revisions, and advances to `revision`, which may continue. */
+  | {
+      readonly type: "replay";
+      readonly revision: Revision;
+      readonly changes: readonly ImportedChange[];
+    }
+  | { readonly type: "leases"; readonly leases: readonly ImportedLease[] }
+  | { readonly type: "finish" };
+
+/** One step of an import. It takes effect only directly after the step `sequence - 1`. */
+export interface ImportCommand {
+  readonly type: "import";
+  /** Identifies the sender, to distinguish its retry from the step of a second sender. */
+  readonly run: string;
+  readonly sequence: number;
+  readonly step: ImportStep;
 }
 
 /** The progress of re-encrypting all values with the sealing key. */
@@ -249,6 +309,7 @@ export type RetryableCommand = Extract<
  * codec/command.ts encodes it.
  */
 export type Command =
+  | ImportCommand
   | (PutOperation & { readonly condition: Condition })
   | (DeleteOperation & { readonly condition: Condition })
   /** Deletes [start, end); an empty end means to the last key. Rejected whole above its limits. */
@@ -381,7 +442,7 @@ export type CommandResult =
   | { readonly type: "repeated"; readonly revision: Revision; readonly record: number }
   | { readonly type: "compacted"; readonly revision: Revision; readonly compactRevision: Revision }
   | { readonly type: "verified"; readonly revision: Revision }
-  /** A settings or re-encryption command was applied. The state's summary has the settings. */
+  /** A settings, re-encryption or import command was applied. The summary has the settings. */
   | { readonly type: "settings"; readonly revision: Revision }
   | {
       readonly type: "failed";
@@ -409,6 +470,9 @@ export type CommandFailure =
   /** A value is encrypted with a key that the cluster has replaced. */
   | "SEALING_KEY_REPLACED"
   | "DUPLICATE_KEY"
+  | "IMPORT_IN_PROGRESS"
+  | "IMPORT_CONFLICT"
+  | "IMPORT_INVALID"
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";
 

@@ -58,6 +58,8 @@ export function freeBytesFor(command: Command, reserve: number): number {
         : reserve / DELETE_DIVISOR;
     case "transaction":
       return allPuts(command).length > 0 ? reserve : reserve / DELETE_DIVISOR;
+    case "import":
+      return command.step.type === "finish" ? 0 : reserve;
     case "idempotent":
       return freeBytesFor(command.command, reserve);
     case "delete":
@@ -235,6 +237,9 @@ export class GuardedReplica implements ReplicaService {
   }
   touchHistory(revision: number): void {
     this.#replica.touchHistory(revision);
+  }
+  isImporting(): boolean {
+    return this.#replica.isImporting();
   }
   stalenessMs(): number | null {
     return this.#replica.stalenessMs();

@@ -8,7 +8,8 @@
  *   "c"       version (1), configuration index u64, configuration as in its log entry
  *   "e"       sizes of the history segments (history/segments.ts)
  *   "f"       cluster settings (kv/cluster-settings.ts), absent before their first change; then
- *             the re-encryption (kv/reencryption.ts), if one has started
+ *             the re-encryption (kv/reencryption.ts), if one has started; then 0xff and the
+ *             import (kv/codec/import.ts), if there was one
  *   "t"       version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
  *             record and of the next one (u64 each); absent before the first one
  *   "h" slot  version (1), index u64, hash u32
@@ -18,10 +19,12 @@ import {
   type ClusterSettings,
   type Revision,
   readClusterSettings,
+  readImportState,
   readReencryption,
   TAG_META,
   toRevision,
   writeClusterSettings,
+  writeImportState,
   writeReencryption,
 } from "../kv/index.ts";
 import {
@@ -175,21 +178,30 @@ export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
   return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
 }
 
+/** Differs from the first byte of a re-encryption. */
+const IMPORT_MARK = 0xff;
+
 export function encodeSettings(settings: ClusterSettings): Uint8Array {
   const writer = new ByteWriter();
   writeClusterSettings(writer, settings);
   if (settings.reencryption !== undefined) writeReencryption(writer, settings.reencryption);
+  if (settings.import !== undefined) writeImportState(writer.u8(IMPORT_MARK), settings.import);
   return writer.finish();
 }
 
 /** @throws DecodeError, NewerVersionError */
 export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   const reader = new ByteReader(bytes);
-  const settings = readClusterSettings(reader);
-  if (reader.remaining === 0) return settings;
-  const reencryption = readReencryption(reader);
+  let settings = readClusterSettings(reader);
+  if (reader.remaining > 0 && bytes[reader.offset] !== IMPORT_MARK) {
+    settings = { ...settings, reencryption: readReencryption(reader) };
+  }
+  if (bytes[reader.offset] === IMPORT_MARK) {
+    reader.u8();
+    settings = { ...settings, import: readImportState(reader) };
+  }
   reader.end();
-  return { ...settings, reencryption };
+  return settings;
 }
 
 /** The replicated clock, and the range of idempotency records that exist. */

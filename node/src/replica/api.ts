@@ -166,6 +166,8 @@ export interface ReplicaService {
    * leader. It's null until the first barrier after the start.
    */
   stalenessMs(): number | null;
+  /** Whether the applied state has an active import. Cheaper than `status`. */
+  isImporting(): boolean;
   /**
    * Reports that a request is still reading a revision. If that was compacted meanwhile, it stays
    * in the `retained` window for another grace period, unless space is short.

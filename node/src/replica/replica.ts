@@ -194,6 +194,10 @@ export class Replica implements ReplicaService {
     this.#housekeeping.touchHistory(revision);
   }
 
+  isImporting(): boolean {
+    return this.#applier.summary.settings.import?.isActive === true;
+  }
+
   stalenessMs(): number | null {
     return this.#reads.ageMs(this.#setup.runtime.monotonicMs());
   }

@@ -166,6 +166,12 @@ function describeCommand(
     case "grantLease":
     case "revokeLease":
       return { action, about: { lease: `${command.lease}` } };
+    case "import": {
+      const { step } = command;
+      const changes = "changes" in step ? step.changes : [];
+      const { shown, rest } = nameFirst(changes, ({ key }) => key.length);
+      return { action, about: { step: step.type, keys: namesOf(shown), ...rest } };
+    }
     case "compact":
       return { action, about: { before: command.revision } };
     case "idempotent":

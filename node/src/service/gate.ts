@@ -318,6 +318,10 @@ export class Gate {
     const replica = permissions.every(isRead)
       ? this.#readPort()
       : this.#writePort(caller, permissions.some(isWrite));
+    // The data is incomplete. Administrators may read it, to verify it.
+    if (this.#driver(null).isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
+      throw rejectionOf("IMPORT_IN_PROGRESS", 0);
+    }
     if (this.#audit === null) return replica;
     const reads = permissions.filter(isRead);
     if (readsRecorded(this.#audit, reads)) {

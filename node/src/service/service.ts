@@ -9,6 +9,7 @@ import type { NodePhase, NodeService, UsageMeter } from "../replica/index.ts";
 import { Cluster, type OwnHistory } from "./admin/cluster.ts";
 import { EtcdMembers } from "./admin/etcd-members.ts";
 import { Health } from "./admin/health.ts";
+import { Imports } from "./admin/import.ts";
 import { Maintenance } from "./admin/maintenance.ts";
 import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries.ts";
 import { type PortCertificates, Security } from "./admin/security.ts";
@@ -96,6 +97,7 @@ export class Service {
   readonly watches: Watches;
   readonly cluster: Cluster;
   readonly etcdMembers: EtcdMembers;
+  readonly imports: Imports;
   readonly maintenance: Maintenance;
   readonly security: Security;
   readonly health: Health;
@@ -143,6 +145,7 @@ export class Service {
     const queries = new MemberQueries(gate, ports.peers ?? noPeers);
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
     this.etcdMembers = new EtcdMembers(gate, queries, config);
+    this.imports = new Imports(gate, shared);
     this.maintenance = new Maintenance(gate, { ...ports, tasks });
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
     this.health = new Health(node);

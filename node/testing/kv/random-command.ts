@@ -59,7 +59,7 @@ export function drawEnd(draw: Draw): Uint8Array {
 }
 
 /** Some are too large for their record's row. */
-function drawValue(draw: Draw): Uint8Array {
+export function drawValue(draw: Draw): Uint8Array {
   return draw(8) === 0
     ? new Uint8Array(ATTACHED_VALUE_BYTES_MAX - 10 + draw(20)).fill(draw(256))
     : Uint8Array.from({ length: draw(20) }, () => draw(256));

@@ -192,6 +192,7 @@ function makeReplica(status: () => ReplicaStatus): ReplicaService {
     readBarrier: unused,
     lease: unused,
     touchHistory: () => undefined,
+    isImporting: () => false,
     stalenessMs: () => 250,
     admin: unused,
     status,

@@ -14,7 +14,7 @@ export function isSealedWith(id: string, value: Uint8Array): boolean {
   return headerOf(id).equals(value.subarray(0, headerOf(id).length));
 }
 
-function sealWith(id: string, value: Uint8Array): Uint8Array {
+export function sealWith(id: string, value: Uint8Array): Uint8Array {
   return Uint8Array.from([...headerOf(id), ...value]);
 }
 

@@ -33,6 +33,7 @@ import type { StateSummary } from "../../src/replica/index.ts";
 import { sealedValueOf } from "../../src/storage/backup-reader.ts";
 import { type Draw, drawChange, drawFrom, drawKey, HARD_KEYS } from "../kv/random-command.ts";
 import { MemoryDisk, type ModelDisk, RocksDisk } from "./model-disks.ts";
+import { drawImport } from "./model-import.ts";
 import { MODEL_IDEMPOTENCY, ModelReplica } from "./model-replica.ts";
 import { drawRotation, isSealedWith, sealChange } from "./model-rotation.ts";
 import { ReferenceState } from "./reference-state.ts";
@@ -99,6 +100,8 @@ class ModelRun {
   #leader: ModelReplica;
   #follower: ModelReplica;
   #isListing = false;
+  /** A third of the runs begin with an import, which ends after this entry. */
+  #importsUntil = 0;
 
   constructor(draw: Draw, [one, other]: readonly [ModelDisk, ModelDisk]) {
     this.#draw = draw;
@@ -113,7 +116,9 @@ class ModelRun {
 
   async play(entries: number): Promise<void> {
     const draw = this.#draw;
+    if (draw(3) === 0) this.#importsUntil = draw(entries);
     while (this.#log.length < entries) {
+      this.#import();
       this.#work();
       if (draw(3) === 0) this.#leader.state.removeCompacted();
       if (draw(20) === 0) this.#leader.state.sync();
@@ -149,6 +154,16 @@ class ModelRun {
     const first = this.#log.length + 1;
     const count = 1 + this.#draw(this.#draw(4) === 0 ? 100 : 10);
     this.#apply(Array.from({ length: count }, (_, at) => this.#drawEntry(first + at)));
+  }
+
+  /** Not during a list: a step may add to the revision that the list reads. */
+  #import(): void {
+    const isDue = this.#log.length < this.#importsUntil;
+    if (!isDue && !this.#model.import.isActive) return;
+    for (let steps = 1 + this.#draw(8); steps > 0; steps -= 1) {
+      const command = drawImport(this.#draw, this.#model, !isDue);
+      this.#apply([commandEntry(this.#log.length + 1, command)]);
+    }
   }
 
   /** Forgets all but the last revisions, and removes the past before there are newer ones. */
@@ -343,7 +358,9 @@ class ModelRun {
       rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment),
     );
     const old = [...segments].filter((segment) => segment <= compactRevision);
-    const oldMax = revision === compactRevision ? 0 : 2;
+    // An import can add to a revision after it was compacted.
+    const isImported = this.#model.import.revision === compactRevision;
+    const oldMax = revision === compactRevision ? Number(isImported) : 2;
     assert.ok(
       old.length <= oldMax,
       `history segments ${old} are left after a compaction at ${compactRevision}`,

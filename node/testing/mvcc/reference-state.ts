@@ -27,6 +27,7 @@ import type {
   ScanRequest,
   ScanResult,
 } from "../../src/replica/index.ts";
+import { ReferenceImport } from "./reference-import.ts";
 import { decideTransaction } from "./reference-transaction.ts";
 
 /** A record, or that there was none, from a revision on. */
@@ -87,6 +88,7 @@ export class ReferenceState {
   /** Id of the encryption key. */
   sealingKey: string | null = null;
   reencryption: ModelReencryption | null = null;
+  readonly import: ReferenceImport = new ReferenceImport(this);
   #featureVersion = 1;
   /** Of each key, oldest first. */
   readonly versions: Map<string, Version[]> = new Map();
@@ -112,7 +114,12 @@ export class ReferenceState {
     entry: Pick<Entry, "index" | "term">,
     timestampMs: number = 0,
   ): CommandResult {
+    if (this.import.blocks(command)) return this.#failed("IMPORT_IN_PROGRESS");
     switch (command.type) {
+      case "import": {
+        const code = this.import.apply(command, entry.index, (puts) => this.#areSealed(puts));
+        return code === null ? { type: "settings", revision: this.revision } : this.#failed(code);
+      }
       case "idempotent":
         return this.#once(command, entry, timestampMs);
       case "reject":
@@ -154,20 +161,8 @@ export class ReferenceState {
       case "grantLease":
         return this.#grant(command, entry.index);
       case "revokeLease":
-      case "expireLease": {
-        const { lease } = command;
-        if (!this.leases.has(lease)) return this.#failed("LEASE_NOT_FOUND");
-        const isVoid =
-          command.type === "expireLease" &&
-          (command.term !== entry.term || command.grantedAt !== this.leases.get(lease));
-        const keys = isVoid ? [] : this.keysOf(lease);
-        if (command.type === "revokeLease" && !areWithin(keys, command.prefixes)) {
-          return this.#failed("CONDITION_FAILED");
-        }
-        if (!isVoid) this.leases.delete(lease);
-        this.#change(keys.map((key) => ({ type: "delete", key: bytes(key) })));
-        return { type: "deleted", revision: this.revision, count: keys.length };
-      }
+      case "expireLease":
+        return this.#endLease(command, entry);
       case "compact": {
         if (command.revision <= this.compactRevision) return this.#failed("REVISION_COMPACTED");
         if (command.revision > this.revision) return this.#failed("REVISION_IN_FUTURE");
@@ -191,6 +186,24 @@ export class ReferenceState {
     if (typeof decided === "string") return this.#failed(decided);
     this.#change(decided.changes);
     return { type: "deleted", revision: this.revision, count: decided.changes.length };
+  }
+
+  #endLease(
+    command: Extract<Command, { readonly type: "revokeLease" | "expireLease" }>,
+    entry: Pick<Entry, "term">,
+  ): CommandResult {
+    const { lease } = command;
+    if (!this.leases.has(lease)) return this.#failed("LEASE_NOT_FOUND");
+    const isVoid =
+      command.type === "expireLease" &&
+      (command.term !== entry.term || command.grantedAt !== this.leases.get(lease));
+    const keys = isVoid ? [] : this.keysOf(lease);
+    if (command.type === "revokeLease" && !areWithin(keys, command.prefixes)) {
+      return this.#failed("CONDITION_FAILED");
+    }
+    if (!isVoid) this.leases.delete(lease);
+    this.#change(keys.map((key) => ({ type: "delete", key: bytes(key) })));
+    return { type: "deleted", revision: this.revision, count: keys.length };
   }
 
   #once(
@@ -255,7 +268,7 @@ export class ReferenceState {
     }
   }
 
-  #areSealed(changes: readonly Change[]): boolean {
+  #areSealed(changes: readonly Pick<Change, "key" | "value">[]): boolean {
     const id = this.sealingKey;
     if (this.reencryption === null || id === null) return true;
     const header = `${String.fromCharCode(id.length)}${id}`;

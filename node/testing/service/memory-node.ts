@@ -107,6 +107,10 @@ export class MemoryReplica implements ReplicaService {
 
   touchHistory(): void {}
 
+  isImporting(): boolean {
+    return this.status().state.settings.import?.isActive === true;
+  }
+
   stalenessMs(): number | null {
     return this.staleness;
   }

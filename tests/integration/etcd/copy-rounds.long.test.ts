@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { EtcdClient } from "../../../cli/src/copy-etcd/etcd-client.ts";
-import { EtcdCopy } from "../../../cli/src/copy-etcd/etcd-copy.ts";
 import { rangeOfPrefix } from "../../../cli/src/copy-etcd/etcd-keys.ts";
+import { LiveSource } from "../../../cli/src/copy-etcd/live-source.ts";
+import { Merge } from "../../../cli/src/copy-etcd/merge.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
 
@@ -18,7 +19,7 @@ interface Stores {
   readonly source: Etcd;
   readonly target: Etcd;
   /** A new run of the command. */
-  readonly start: (onKey?: (n: number) => Promise<void>) => EtcdCopy;
+  readonly start: (onKey?: (n: number) => Promise<void>) => Merge;
 }
 
 async function startStores(t: TestContext): Promise<Stores> {
@@ -31,10 +32,9 @@ async function startStores(t: TestContext): Promise<Stores> {
     assert.ok(from !== undefined && to !== undefined);
     t.after(() => [from, to].forEach((client) => void client.close()));
     let compared = 0;
-    return new EtcdCopy({
-      source: from,
+    return new Merge({
+      source: new LiveSource(from, rangeOfPrefix(Buffer.from("key/")), assert.fail),
       target: to,
-      range: rangeOfPrefix(Buffer.from("key/")),
       deletes: false,
       onKey: async () => {
         compared += 1;

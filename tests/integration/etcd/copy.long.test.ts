@@ -1,86 +1,171 @@
-/** `kv copy-etcd` from a real etcd in use, while it compacts and the store's leader is killed. */
+/** Imports from a real etcd while processes are killed, etcd compacts, and keys are rotated. */
 import assert from "node:assert/strict";
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
-import { mintToken } from "@kvcluster/client";
-import { programOf } from "../../program.test-kit.ts";
-import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
-import { startEtcd } from "./etcd-server.test-kit.ts";
+import { rangeOfPrefix } from "../../../cli/src/copy-etcd/etcd-keys.ts";
+import { Import, readProgress } from "../../../cli/src/copy-etcd/import.ts";
+import { LiveSource } from "../../../cli/src/copy-etcd/live-source.ts";
+import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
+import { readRing, rotate, sealWith, writeSecretly } from "../harness/key-ring.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import {
+  assertSameHistory,
+  type Move,
+  prepareMove,
+  put,
+  remove,
+  startKv,
+} from "./copy.test-kit.ts";
 
-const run = promisify(execFile);
-const KEYS = 3_000;
+const ONE_NODE = { servesEtcd: true, nodes: 1 };
 
-function environmentOf(cluster: TestCluster): NodeJS.ProcessEnv {
-  const secret = Buffer.from(readFileSync(cluster.secrets.tokenSecret, "utf8").trim());
-  const grants = [{ prefix: "", verbs: ["read" as const, "write" as const, "admin" as const] }];
-  const KV_TOKEN = mintToken({ secret, subject: "mover", ttlSeconds: 3_600, grants });
-  return { PATH: process.env["PATH"], KV_TOKEN };
-}
-
-/** Keys with values and leases, as etcdctl prints them, without revisions. */
-function contentOf(json: string): ReadonlyMap<string, string> {
-  const { kvs = [] } = JSON.parse(json);
-  return new Map(
-    kvs.map((kv: Record<string, unknown>) => [String(kv["key"]), `${kv["value"]} ${kv["lease"]}`]),
-  );
-}
-
-/** What a process prints, until it has said something. */
-async function says(child: ChildProcess, text: string): Promise<void> {
-  let said = "";
-  await new Promise<void>((resolve, reject) => {
-    child.stderr?.on("data", (piece) => {
-      said += piece;
-      if (said.includes(text)) resolve();
-    });
-    child.once("exit", () => reject(new Error(`kv ended without "${text}": ${said}`)));
+/** An import in this process, which calls `onKey` with the number of each compared key. */
+function beginImport(move: Move, onKey: (count: number) => Promise<unknown>): Promise<Import> {
+  let count = 0;
+  return Import.begin({
+    source: new LiveSource(move.source, rangeOfPrefix(Buffer.alloc(0)), assert.fail),
+    target: move.target,
+    onKey: async () => {
+      count += 1;
+      await onKey(count);
+    },
+    onLateWrite: (key) => assert.fail(`late write to ${key}`),
   });
 }
 
 test(
-  "an etcd in use moves to a KVCluster, and every key, value and lease is the same",
+  "an import outlasts its leader, its command, a compaction and a key rotation",
   DEADLINE,
   onCluster(
     async (cluster, t) => {
-      const etcd = await startEtcd(t);
-      const env = environmentOf(cluster);
-      const lease = /lease (\w+)/.exec(await etcd.ctl("lease", "grant", "600"))?.[1] ?? "";
-      await etcd.ctl("put", "session/anna", "here", "--lease", lease);
-      const puts = Array.from({ length: KEYS }, (_, n) => `put "app/${n}" "value ${n}"`);
-      for (let from = 0; from < KEYS; from += 100) {
-        const child = run("etcdctl", ["txn"], { env: { ...env, ETCDCTL_ENDPOINTS: etcd.url } });
-        child.child.stdin?.end(`\n${puts.slice(from, from + 100).join("\n")}\n\n\n`);
-        await child;
-      }
-      const to = cluster.nodes.map(({ etcdAddress }) => `http://${etcdAddress}`).join();
-      const command = [programOf("cli/src/kv.ts"), "copy-etcd", etcd.url, to, "--follow"];
-      const copy = spawn(process.execPath, command, { env, stdio: ["ignore", "pipe", "pipe"] });
-      t.after(() => copy.kill("SIGKILL"));
-      await says(copy, "press Ctrl-C");
-
+      const move = await prepareMove(cluster, t);
+      const { etcd, source } = move;
+      await source.fill("app/", 30);
+      await source.write(put("large", "x".repeat(5000)));
+      const first = move.copy("--follow");
+      await first.prints(/press Ctrl-C/);
       const leader = await cluster.leader();
-      for (let n = 0; n < 40; n += 1) {
-        if (n === 10) await leader.kill();
-        if (n === 20) await etcd.ctl("compact", String(KEYS / 100));
-        if (n === 30) leader.start();
-        await etcd.ctl("put", `app/${n}`, `changed ${n}`);
-        await etcd.ctl("del", `app/${100 + n}`);
-      }
-      copy.kill("SIGINT");
-      const [code] = await once(copy, "exit");
-      assert.equal(code, 0);
+      const writing = source.fill("app/", 30);
+      await leader.kill();
+      await writing;
+      await first.prints(new RegExp(`revision ${await source.write(put("a"))}, lag: 0`));
+      first.signal("SIGKILL");
+      await first.exits(null);
+      leader.start();
+      await cluster.isReady(leader);
 
-      const there = { ...env, ETCDCTL_ENDPOINTS: to.replaceAll("http://", "") };
-      const user = ["--user", `mover:${env["KV_TOKEN"]}`];
-      const get = ["get", "--prefix", "", "-w", "json"];
-      const copied = await run("etcdctl", [...user, ...get], { env: there, maxBuffer: 2 ** 28 });
-      const [expected, found] = [contentOf(await etcd.ctl(...get)), contentOf(copied.stdout)];
-      assert.equal(expected.size, KEYS + 1 - 40);
-      assert.deepEqual(found, expected);
+      await source.write(remove("app/1"), put("large", "y".repeat(5000)));
+      const base = await source.write(put("app/1/1"));
+      await etcd.ctl("compact", `${base}`);
+      const ring = rotate(readRing(leader));
+      for (const node of cluster.nodes) writeSecretly(node.keyRing, ring);
+      const second = move.copy("--follow");
+      await second.prints(/press Ctrl-C/);
+      await sealWith(cluster, ring.active);
+      const last = await source.write(remove("app/2"), put("large"));
+      await second.finish();
+      await assertSameHistory(move, base, last);
+
+      const backup = join(cluster.directory, "imported.kvsnap");
+      await writeFile(backup, (await cluster.client().snapshot()).body);
+      await startKv(t, cluster, ["snapshot", "verify", backup, "--key-ring", leader.keyRing]).exits(
+        0,
+      );
     },
     { servesEtcd: true },
   ),
+);
+
+test(
+  "250,000 deletes stay one revision, although the command is killed among them",
+  { timeout: 600_000 },
+  onCluster(async (cluster, t) => {
+    const { source, target, copy } = await prepareMove(cluster, t);
+    const first = copy("--follow");
+    await first.prints(/press Ctrl-C/);
+    await source.fill("file/", 2500);
+    await first.prints(/revision 2501, lag: 0/);
+    const last = await source.write(remove("file/"), put("done"));
+    await eventually(
+      "the deletes have begun",
+      async () => (await readProgress(target)).revision === last,
+    );
+    first.signal("SIGKILL");
+    await first.exits(null);
+    assert.ok((await readProgress(target)).changes < 250_000);
+    assert.match(await copy("--prefix", "file/").exits(1), /unfinished import of another/);
+    await copy().exits(0);
+    assert.deepEqual(await target.list(), await source.list());
+    assert.deepEqual(
+      await target.list("file/99", last - 1n),
+      await source.list("file/99", last - 1n),
+    );
+    const events = await target.events(last, last);
+    assert.equal(new Set(events.map(({ kv }) => `${kv?.key}`)).size, 250_001);
+    assert.equal(events.length, 250_001);
+  }, ONE_NODE),
+);
+
+test(
+  "etcd compacts the revision that is being loaded, and is written to until the end",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const move = await prepareMove(cluster, t);
+    const { etcd, source, target } = move;
+    await source.fill("app/", 40);
+    await etcd.ctl("compact", "41");
+    const overtaken = await beginImport(move, async (count) => {
+      if (count !== 3000) return;
+      await etcd.ctl("compact", `${await source.write(remove("app/0/"), put("app/1/1", "new"))}`);
+    });
+    assert.partialDeepStrictEqual(await overtaken.synchronize(), { keys: 3900, revision: 42n });
+    const late = await beginImport(move, async (count) => count === 1 && source.write(put("late")));
+    await assert.rejects(late.finish(), /late write to late/);
+    await assert.rejects(overtaken.finish(), /IMPORT_CONFLICT/);
+    assert.ok((await readProgress(target)).isActive);
+    await move.copy("--abandon").exits(0);
+    await assertSameHistory(move, 42n, 43n);
+  }, ONE_NODE),
+);
+
+test(
+  "a prefix keeps its revisions in a new store, and a finished copy can continue",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const { source, target, copy } = await prepareMove(cluster, t);
+    for (const keys of [[], ["other", "app/a", "other"], ["app/a", "other", "other"]]) {
+      for (const key of keys) await source.write(put(key));
+      await copy("--prefix", "app/", "--keep-revisions").exits(0);
+      assert.deepEqual(await target.list(), await source.list("app/"));
+    }
+    assert.equal(await target.write(put("app/a")), await source.write(put("app/a")));
+    assert.deepEqual(await target.events(1n, 8n), await source.events(1n, 8n, "app/"));
+  }, ONE_NODE),
+);
+
+test(
+  "a revision that changes a key twice becomes the start of the history",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const move = await prepareMove(cluster, t);
+    await move.source.write(put("a"), put("b"));
+    await move.source.write(remove(""), put("a"));
+    const last = await move.source.write(put("a"));
+    await move.copy().exits(0);
+    await assertSameHistory(move, last, last);
+  }, ONE_NODE),
+);
+
+test(
+  "the comparison finds a source that was replaced by one with other values",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const [move, other] = [await prepareMove(cluster, t), await prepareMove(cluster, t)];
+    t.mock.method(LiveSource.prototype, "identify", async () => "the same cluster ID");
+    await move.source.write(put("a", "one"));
+    await other.source.write(put("a", "two"));
+    await (await beginImport(move, async () => undefined)).synchronize();
+    await assert.rejects((await beginImport(other, async () => undefined)).finish(), /differ in/);
+  }, ONE_NODE),
 );

@@ -1,9 +1,11 @@
-/** The lab with other programs in two places: no etcd, and an API server that asks our store. */
+/** A store for an API server, and a lab in which some programs are replaced. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
+import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 import { labHome } from "../harness/lab.test-kit.ts";
 
 /** Always the same place: a run takes down what one before it has left. */
@@ -11,15 +13,61 @@ const home = join(tmpdir(), "kvcluster-lab");
 /** What a running lab writes. The rest is shared with the lab that is installed. */
 const ownDirectories = ["bin", "run", "nodes", "disks"];
 
-export interface EtcdFlags {
-  readonly servers: readonly string[];
+interface Store {
+  readonly store: TestCluster;
   readonly caFile: string;
-  readonly certificateFile: string;
-  readonly keyFile: string;
+  /** The API server's storage flags, once the store is formed. */
+  readonly etcdFlags: () => readonly string[];
 }
 
-/** From now on, the lab of this process is one whose API server asks this store. */
-export function useLabOn(lab: string, etcd: EtcdFlags): void {
+/** A store that accepts the API server's client certificate. */
+export async function createStore(): Promise<Store> {
+  const files = await CertificateDirectory.make();
+  const caFile = files.add("ca.pem", files.ca.cert);
+  // The API server shows a certificate of this machine. Its common name is 127.0.0.1.
+  const policies = {
+    policies: [
+      {
+        name: "kubernetes",
+        match: { iss: "client-certificate", sub: "127.0.0.1" },
+        grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
+      },
+    ],
+  };
+  const tls = { ...files.settings["tls"], identityCaFile: caFile } as Readonly<
+    Record<"certificateFile" | "keyFile" | "identityCaFile", string>
+  >;
+  const store = new TestCluster({
+    servesEtcd: true,
+    ca: files.ca.cert,
+    settings: {
+      tls,
+      auth: { policiesFile: files.add("policies.json", JSON.stringify(policies)) },
+    },
+  });
+
+  const etcdFlags = (): readonly string[] => [
+    `--etcd-servers=${store.nodes.map(({ etcdAddress }) => `https://${etcdAddress}`).join()}`,
+    `--etcd-cafile=${caFile}`,
+    `--etcd-certfile=${tls.certificateFile}`,
+    `--etcd-keyfile=${tls.keyFile}`,
+  ];
+  return { store, caFile, etcdFlags };
+}
+
+/** From now on, the lab of this process has no etcd, and its API server has these flags. */
+export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
+  useLabWith(lab, {
+    // The lab ends what names its directory.
+    etcd: `exec tail -f ${home}/run/nodes`,
+    etcdctl: "exit 0",
+    // The first two are the lab's own `--etcd-servers`.
+    "kube-apiserver": `exec "$original" ${etcdFlags.join(" ")} "\${@:3}"`,
+  });
+}
+
+/** From now on, the lab of this process runs these scripts in place of its programs. */
+export function useLabWith(lab: string, scripts: Readonly<Record<string, string>>): void {
   const installed = labHome();
   assert.ok(existsSync(join(installed, "bin")), `no lab in ${installed}: run "lab install"`);
   assert.ok(!existsSync("/sys/class/net/kvlab0"), 'the lab is up: run "lab down"');
@@ -30,22 +78,11 @@ export function useLabOn(lab: string, etcd: EtcdFlags): void {
   const link = (name: string): void => symlinkSync(join(installed, name), join(home, name));
   for (const name of readdirSync(installed)) if (!ownDirectories.includes(name)) link(name);
   for (const name of readdirSync(join(installed, "bin"))) link(`bin/${name}`);
-  const replace = (name: string, script: string): void => {
+  for (const [name, script] of Object.entries(scripts)) {
+    const text = `#!/bin/bash\noriginal=${installed}/bin/${name}\n${script}\n`;
     rmSync(join(home, "bin", name));
-    writeFileSync(join(home, "bin", name), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
-  };
-  // The lab ends what names its directory.
-  replace("etcd", `exec tail -f ${home}/run/nodes`);
-  replace("etcdctl", "exit 0");
-  const flags = [
-    `--etcd-servers ${etcd.servers.join()}`,
-    `--etcd-cafile ${etcd.caFile}`,
-    `--etcd-certfile ${etcd.certificateFile}`,
-    `--etcd-keyfile ${etcd.keyFile}`,
-  ];
-  // The first two are the lab's own `--etcd-servers`.
-  const rest = `"\${@:3}"`;
-  replace("kube-apiserver", `exec ${installed}/bin/kube-apiserver ${flags.join(" ")} ${rest}`);
+    writeFileSync(join(home, "bin", name), text, { mode: 0o755 });
+  }
   process.once("exit", () => takeLabDown(lab));
 }
 

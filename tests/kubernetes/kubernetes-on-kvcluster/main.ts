@@ -9,13 +9,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { requireLab } from "../../../scripts/lab.ts";
-import { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { eventually, forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
-import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 import { bringUpLab } from "../harness/lab.test-kit.ts";
 import { Stage } from "../harness/stage.test-kit.ts";
 import { timed } from "../harness/waiting.test-kit.ts";
-import { useLabOn } from "./lab-on-store.ts";
+import { createStore, useLabOn } from "./lab-on-store.ts";
 import { Watched } from "./watched.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -26,29 +24,7 @@ const PER_PAGE = 500;
 const KILLS_AT: readonly number[] = [1_500, 3_500];
 const PATH = "/api/v1/namespaces/default/configmaps";
 
-const files = await CertificateDirectory.make();
-const caFile = files.add("ca.pem", files.ca.cert);
-// The API server shows a certificate of this machine. Its common name is 127.0.0.1.
-const policies = {
-  policies: [
-    {
-      name: "kubernetes",
-      match: { iss: "client-certificate", sub: "127.0.0.1" },
-      grants: [{ prefix: "", verbs: ["read", "write", "admin"] }],
-    },
-  ],
-};
-const tls = { ...files.settings["tls"], identityCaFile: caFile } as Readonly<
-  Record<"certificateFile" | "keyFile" | "identityCaFile", string>
->;
-const store = new TestCluster({
-  servesEtcd: true,
-  ca: files.ca.cert,
-  settings: {
-    tls,
-    auth: { policiesFile: files.add("policies.json", JSON.stringify(policies)) },
-  },
-});
+const { store, etcdFlags } = await createStore();
 
 function nameOf(n: number): string {
   return `object-${String(n).padStart(5, "0")}`;
@@ -160,11 +136,7 @@ async function runTests(names: readonly string[]): Promise<void> {
 const lab = requireLab();
 try {
   await store.form();
-  useLabOn(lab, {
-    servers: store.nodes.map(({ etcdAddress }) => `https://${etcdAddress}`),
-    caFile,
-    ...tls,
-  });
+  useLabOn(lab, etcdFlags());
   await bringUpLab(lab);
   const stage = await Stage.open("on-kvcluster");
   try {

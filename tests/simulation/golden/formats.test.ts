@@ -25,6 +25,7 @@ import { writePeerMessage } from "../../../node/src/transport/codec/peer-message
 import { SegmentWriter } from "../../../node/src/transport/codec/segment-writer.ts";
 import { route } from "../../../node/src/transport/connection/frame.ts";
 import { DialHandshake } from "../../../node/src/transport/connection/handshake.ts";
+import { SAMPLE_IMPORT } from "../../../node/testing/kv/sample-import.ts";
 import { SIMULATED_ROOT } from "../../../node/testing/storage/simulated.ts";
 import {
   append,
@@ -181,11 +182,11 @@ function compare(name: string, found: string): void {
   assert.equal(found, readFileSync(path, "utf8"), "UPDATE=1 shows the difference");
 }
 
-test("what a node writes to its disk", () => {
+function diskAfter(applied: readonly Command[]): string {
   const disk = newDisk(1);
   const storage = openOn(disk);
   const term = toTerm(1);
-  const entries = commands.map((command, at) => {
+  const entries = applied.map((command, at) => {
     const header = { origin: 2 ** 48 - 1, sequence: 2 ** 32 + at, timestampMs: 2 ** 41 };
     const data = encodeCommand(header, command);
     return { index: toLogIndex(2 + at), term, type: "command", data } as const;
@@ -212,8 +213,12 @@ test("what a node writes to its disk", () => {
     ...rows.map(({ key, value }) => section(`row ${toHex(key).join("")}`, toHex(value))),
     ...chunks.map((chunk, at) => section(`chunk ${at} of a snapshot`, toHex(chunk))),
   ];
-  compare("disk.txt", found.join("\n"));
-});
+  return found.join("\n");
+}
+
+test("what a node writes to its disk", () => compare("disk.txt", diskAfter(commands)));
+
+test("what an import writes to the disk", () => compare("import.txt", diskAfter(SAMPLE_IMPORT)));
 
 test("what nodes send to each other", () => {
   const [member] = CONFIGURATION.members;

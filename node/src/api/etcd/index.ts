@@ -2,6 +2,7 @@
 
 import type { Methods } from "../rpc/index.ts";
 import { clusterMethods } from "./cluster.ts";
+import { importMethods } from "./import.ts";
 import { leaseMethods } from "./leases.ts";
 import { lockMethods } from "./locks.ts";
 import { rangeMethods } from "./ranges.ts";
@@ -16,4 +17,5 @@ export const etcdMethods: Methods = {
   ...lockMethods,
   ...watchMethods,
   ...clusterMethods,
+  ...importMethods,
 };

@@ -63,6 +63,8 @@ const denied: Readonly<Record<string, object>> = {
   Proclaim: { leader },
   Resign: { leader },
   Hash: {},
+  Apply: { sequence: 1n, step: { $case: "begin", value: "etcd" } },
+  Progress: {},
   HashKV: {},
   MoveLeader: { targetID: 1n },
 };

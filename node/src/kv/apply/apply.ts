@@ -15,6 +15,7 @@ import type {
   Revision,
   Transaction,
 } from "../types.ts";
+import { applyImport, changesIn, isBlockedByImport } from "./import.ts";
 import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
 import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
@@ -24,7 +25,10 @@ import { applyTransaction } from "./transaction.ts";
  * Applies one command and returns its result. A rejection is a `failed` result, not an exception.
  */
 export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
+  if (isBlockedByImport(view, command)) return failed(view, "IMPORT_IN_PROGRESS");
   switch (command.type) {
+    case "import":
+      return applyImport(view, sink, command);
     case "put":
       return applyPut(view, sink, command);
     case "delete":
@@ -125,6 +129,8 @@ export function keysRead(command: Command): readonly Uint8Array[] {
       return keysRead(command.command);
     case "reencrypt":
       return command.values.map(({ key }) => key);
+    case "import":
+      return changesIn(command.step).map(({ key }) => key);
     case "deleteRange":
     case "grantLease":
     case "revokeLease":

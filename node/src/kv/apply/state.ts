@@ -1,6 +1,9 @@
 /** The interfaces through which a command reads and changes the state. mvcc/write/ has both. */
+
+import type { StoredEvent } from "../codec/event.ts";
 import type { ReencryptionView } from "../reencryption.ts";
 import type {
+  ClusterSettings,
   CommandFailure,
   CommandResult,
   IdempotencyMark,
@@ -18,6 +21,7 @@ export interface StateView extends LeaseView, ReencryptionView {
   /** Of the entry that is applied. */
   readonly term: number;
   readonly compactRevision: Revision;
+  readonly leaseClockMs: number;
   get(key: Uint8Array): StoredRecord | undefined;
   /** The value of a current record that has it in a row of its own. */
   detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array;
@@ -35,10 +39,11 @@ export interface StateView extends LeaseView, ReencryptionView {
   recordOf(mark: IdempotencyMark): number | null;
 }
 
-/** Receives the effects of a command in order. All effects of one command have one revision. */
+/** Receives the effects of a command in order. Only an import has several revisions. */
 export interface EffectSink {
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
+  /** A lease that exists keeps its keys. */
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void;
   /** Sets `idleSinceMs` of a lease that exists. */
   markLease(id: bigint, idleSinceMs: number | null): void;
@@ -50,6 +55,15 @@ export interface EffectSink {
   /** The same value, encrypted with another key. */
   replaceValue(key: Uint8Array, value: Uint8Array, record: StoredRecord): void;
   compact(compactRevision: Revision): void;
+  changeSettings(settings: ClusterSettings): void;
+  /** Advances to a revision without a change. Without the history, it also compacts there. */
+  skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
+  /** Continues the latest revision, to which earlier entries have added this many changes. */
+  resumeRevision(changes: number): void;
+  /** Sets or removes a record without an event. The latest revision must be the compact revision. */
+  load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void;
+  /** Adds an event to the latest revision, and changes no record. */
+  addEvent(event: StoredEvent): void;
 }
 
 const NO_REVISION = toRevision(0);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { encodeEventBlock } from "../../../testing/kv/event-block.ts";
 import { type Draw, drawCommand, drawFrom, drawKey } from "../../../testing/kv/random-command.ts";
+import { SAMPLE_IMPORT } from "../../../testing/kv/sample-import.ts";
 import { DecodeError } from "../../codec/index.ts";
 import { decodeEventKey, decodeHistoryKey, eventKey, historyKey } from "../engine-layout.ts";
 import { toRevision } from "../types.ts";
@@ -50,7 +51,7 @@ function packedRow(): Uint8Array {
 
 function drawValid(draw: Draw): Uint8Array {
   const revision = toRevision(1 + draw(1000));
-  switch (draw(7)) {
+  switch (draw(8)) {
     case 0:
       return historyKey({ segment: revision, key: drawKey(draw), revision });
     case 1:
@@ -71,6 +72,8 @@ function drawValid(draw: Draw): Uint8Array {
     }
     case 5:
       return packedRow();
+    case 6:
+      return encodeCommand(header, SAMPLE_IMPORT[draw(SAMPLE_IMPORT.length)] ?? assert.fail());
     default:
       return encodeCommand(header, drawCommand(draw, revision));
   }

@@ -30,6 +30,7 @@ import {
   toRevision,
 } from "../types.ts";
 import { MARK_BYTES, readMark, writeMark } from "./idempotency.ts";
+import { importBytes, readImport, writeImport } from "./import.ts";
 import {
   checkpointBytes,
   readCheckpoint,
@@ -95,6 +96,7 @@ const COMMAND_NUMBERS = {
   transaction: 16,
   readOnlyTransaction: 17,
   checkpointLeases: 18,
+  import: 19,
 } as const;
 
 const RETRYABLE_TYPES: ReadonlySet<Command["type"]> = new Set<RetryableCommand["type"]>([
@@ -138,6 +140,7 @@ const FEATURE_VERSIONS = {
   transaction: 1,
   readOnlyTransaction: 1,
   checkpointLeases: 1,
+  import: 1,
 } as const satisfies Record<Command["type"], number>;
 
 /** A command may be proposed once the cluster's feature version is at least this. */
@@ -272,6 +275,8 @@ function bodyBytes(command: Command): number {
       return 0;
     case "reencrypt":
       return reencryptBytes(command);
+    case "import":
+      return importBytes(command);
   }
 }
 
@@ -336,6 +341,9 @@ function writeBody(writer: ByteWriter, command: Command): void {
       return;
     case "reencrypt":
       writeReencrypt(writer, command);
+      return;
+    case "import":
+      writeImport(writer, command);
       return;
   }
 }
@@ -411,6 +419,8 @@ function readBody(reader: ByteReader, number: number): Command {
       return { type: "beginReencryption" };
     case COMMAND_NUMBERS.reencrypt:
       return readReencrypt(reader);
+    case COMMAND_NUMBERS.import:
+      return readImport(reader);
     default:
       throw new DecodeError(`unknown command type ${number}`);
   }

@@ -9,7 +9,7 @@
  *   detached   as a record, but kind (3) and, instead of the value, its length u32
  */
 import { DecodeError } from "../../codec/index.ts";
-import type { DetachedRecord, KvRecord, StoredRecord } from "../types.ts";
+import type { DetachedRecord, KvRecord, RecordMetadata, StoredRecord } from "../types.ts";
 import { toRevision } from "../types.ts";
 
 const FORMAT_VERSION = 1;
@@ -59,6 +59,12 @@ export function recordBytes(record: StoredRecord): number {
 /** Bytes of a record's value, wherever it is. */
 export function valueBytes(record: StoredRecord): number {
   return record.value === null ? record.valueBytes : record.value.length;
+}
+
+/** Each put raises the version by one, and the revision by at least one. */
+export function isPossibleRecord(record: Omit<RecordMetadata, "lease">): boolean {
+  const { modRevision, createRevision, version } = record;
+  return createRevision >= 1 && version >= 1 && modRevision - createRevision >= version - 1;
 }
 
 /** The same record without its value. */
@@ -124,8 +130,7 @@ export function readRecord({ bytes, view }: Scratch, at: number, end: number): S
   const createRevision = toRevision(readU64(view, at + 10));
   const version = readU64(view, at + 18);
   const lease = readLease(view, at + LEASE_AT);
-  // A change moves both numbers by at least one, so these hold for every record ever written.
-  if (createRevision < 1 || version < 1 || modRevision - createRevision < version - 1) {
+  if (!isPossibleRecord({ modRevision, createRevision, version })) {
     throw new DecodeError(
       `impossible record: created ${createRevision}, modified ${modRevision}, version ${version}`,
     );

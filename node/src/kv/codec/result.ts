@@ -40,6 +40,9 @@ const FAILURES: readonly CommandFailure[] = [
   "SEALING_KEY_REPLACED",
   "QUOTA_EXCEEDED",
   "KEY_NOT_FOUND",
+  "IMPORT_IN_PROGRESS",
+  "IMPORT_CONFLICT",
+  "IMPORT_INVALID",
 ];
 
 export function isFailure(code: string): code is CommandFailure {

@@ -187,6 +187,13 @@ export class CurrentSegment {
     this.#size(kept);
   }
 
+  /** Continues a revision. A compaction or a restart may have dropped its segment meanwhile. */
+  resume(kept: HistorySegmentWindow): void {
+    const first = this.#first;
+    const hasEnded = first === null || (first <= this.#boundary && this.#boundary < kept.revision);
+    if (hasEnded) this.advance(kept);
+  }
+
   /**
    * Values with an older encryption key are only in segments that end where the re-encryption did,
    * so that a compaction there removes all of them.

@@ -98,6 +98,14 @@ export class PrefixUsage {
         this.#change(key, record, withValue(record, value));
         sink.replaceValue(key, value, record);
       },
+      load: (key, record, previous) => {
+        this.#change(key, previous, record);
+        sink.load(key, record, previous);
+      },
+      addEvent: (event) => sink.addEvent(event),
+      skipTo: (revision, options) => sink.skipTo(revision, options),
+      resumeRevision: (changes) => sink.resumeRevision(changes),
+      changeSettings: (settings) => sink.changeSettings(settings),
       grantLease: (id, lease) => sink.grantLease(id, lease),
       markLease: (id, idleSinceMs) => sink.markLease(id, idleSinceMs),
       advanceLeaseClock: (clockMs) => sink.advanceLeaseClock(clockMs),

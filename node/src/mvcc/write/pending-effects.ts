@@ -22,6 +22,7 @@ import {
   eventBytes,
   eventKey,
   FIRST_SETTINGS,
+  historyKey,
   historyKeyBytes,
   type IdempotencyMark,
   type KeyRange,
@@ -80,6 +81,7 @@ const HASH_MARKS = {
   idempotency: 0x49,
   leaseClock: 0x4b,
   lease: 0x4c,
+  loaded: 0x4f,
   reencrypted: 0x52,
 } as const;
 
@@ -180,6 +182,10 @@ export class PendingEffects implements StateView, EffectSink {
 
   get compactRevision(): Revision {
     return this.stats.compactRevision;
+  }
+
+  get leaseClockMs(): number {
+    return this.stats.leaseClockMs;
   }
 
   /** Rows that wait to be written. */
@@ -370,15 +376,51 @@ export class PendingEffects implements StateView, EffectSink {
    * whose empty store is at revision 1.
    */
   changeMembers({ index, data }: Entry): void {
-    if (index === 1) this.#begin();
+    if (index === 1) this.skipTo(FIRST_REVISION, { keepsHistory: true });
     this.#hashMarked(HASH_MARKS.configuration, data);
   }
 
-  #begin(): void {
-    this.#advance(FIRST_REVISION);
+  skipTo(revision: Revision, { keepsHistory }: { readonly keepsHistory: boolean }): void {
+    if (!keepsHistory) {
+      this.compact(revision);
+      // No grace period: the revisions in between never existed here.
+      this.stats.retainedRevision = revision;
+    }
+    this.#advance(revision);
     // A block without events: the latest block always has the latest revision.
-    const position = { revision: FIRST_REVISION, sub: 0 };
-    this.#batch.put(eventKey(position), Uint8Array.of(EVENT_BLOCK_FORMAT));
+    this.#batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
+  }
+
+  resumeRevision(changes: number): void {
+    this.#sub = changes - 1;
+    this.#segment.resume(this.stats);
+  }
+
+  load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void {
+    this.#hashMarked(HASH_MARKS.loaded, key);
+    if (previous !== undefined) {
+      // Not for readers: a compaction deletes the detached value with this row.
+      this.#reserve(key, previous, previous);
+      this.#superseded.add(0, { key, record: previous }, this.#batch);
+    }
+    if (record === undefined) {
+      const position = { segment: this.#segment.first, key, revision: this.revision };
+      this.#batch.put(historyKey(position), TOMBSTONE);
+      this.#batch.delete(currentKey(key));
+      this.#overlay.delete(key);
+    } else {
+      this.#hash(encodeRecord(record));
+      const stored = this.#detachLarge(key, record);
+      this.#batch.put(currentKey(key), encodeRecord(stored));
+      this.#overlay.change(key, stored);
+    }
+    this.stats.keys += Number(record !== undefined) - Number(previous !== undefined);
+    this.#leases.move(key, previous?.lease ?? NO_LEASE, record?.lease ?? NO_LEASE);
+  }
+
+  addEvent(event: StoredEvent): void {
+    const { bytes } = this.#scratch.reserve(EVENT_KEY_BYTES + eventBytes(event.key));
+    this.#hash(bytes.subarray(0, this.#putEvent(this.revision, event)));
   }
 
   #hashMarked(mark: number, data: Uint8Array): void {

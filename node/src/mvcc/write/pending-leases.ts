@@ -83,9 +83,10 @@ export class PendingLeases {
 
   /** @returns what is hashed of it */
   grant(id: bigint, granted: Omit<StoredLease, "keyBytes">): Uint8Array {
-    const lease = { ...granted, keyBytes: 0 };
+    const existing = this.get(id);
+    const lease = { keyBytes: 0, ...existing, ...granted };
     this.#set(id, lease);
-    this.#size += 1;
+    if (existing === undefined) this.#size += 1;
     const { ttlMs, grantedAt } = lease;
     this.#changes.push({ type: "granted", lease: id, ttlMs, grantedAt });
     return Buffer.concat([leaseKey(id), encodeLease(lease)]);

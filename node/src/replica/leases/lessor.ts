@@ -35,7 +35,7 @@ interface Tenure {
   readonly timers: LeaseTimers;
   readonly checkpoints: LeaseCheckpoints;
   /** The state when this leader began. */
-  readonly start: Pick<StateSummary, "appliedIndex" | "leaseClockMs">;
+  readonly start: Pick<StateSummary, "appliedIndex" | "leaseClockMs" | "settings">;
   /** Where reading the state goes on; null: all leases are known. */
   loadFrom: bigint | null;
   ending: number;
@@ -63,7 +63,9 @@ export class Lessor {
     for (const { type } of leases) this.#counts[type] += 1;
     const { role, term } = this.#ports.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
-    if (this.#tenure?.term !== term) {
+    // An import sets the remaining times in the state, so the timers start over after each step.
+    const importStep = this.#tenure?.start.settings.import?.sequence;
+    if (this.#tenure?.term !== term || importStep !== summary.settings.import?.sequence) {
       // These changes may be of earlier terms. Only the state shows whether their leases are idle.
       this.#tenure = this.#beginTenure(summary);
       return;
@@ -84,6 +86,7 @@ export class Lessor {
       this.#tenure = null;
       return;
     }
+    if (tenure.start.settings.import?.isActive === true) return;
     const nowMs = this.#ports.monotonicMs();
     tenure.timers.advance(nowMs);
     this.#load(tenure);

@@ -16,6 +16,11 @@ import { identityOf } from "./membership.ts";
 import { hashRevision } from "./revision-hash.ts";
 import { certificatesInUse, type PortCertificates, valueEncryptionOf } from "./security.ts";
 
+const IMPORT_ALARM: Alarm = {
+  code: "IMPORT_IN_PROGRESS",
+  message: "an import from etcd is unfinished, so clients are rejected: finish or abandon it",
+};
+
 interface Ports {
   readonly config: Config;
   readonly version: string;
@@ -50,6 +55,7 @@ export class Maintenance {
       .map(({ notAfter }) => notAfter)
       .sort();
     const alarms = [...node.alarms(), ...this.#auditAlarms()];
+    if (state?.settings.import?.isActive === true) alarms.push(IMPORT_ALARM);
     return {
       name: node.name,
       version,

@@ -181,6 +181,12 @@ export function rejectionOf(
       const why = "the cluster has replaced the key that the value was encrypted with";
       return new ApiError("SEALING_KEY_MISSING", `${why}; nothing was changed`);
     }
+    case "IMPORT_IN_PROGRESS":
+      return new ApiError(code, "an import from etcd is unfinished: finish or abandon it");
+    case "IMPORT_CONFLICT":
+      return new ApiError(code, "another import or another client has written to the store");
+    case "IMPORT_INVALID":
+      return new ApiError(code, `the changes don't follow from the store's revision ${revision}`);
     case "DUPLICATE_KEY":
       return new ApiError(code, "two operations name the same key");
     case "REVISION_COMPACTED":

@@ -21,6 +21,7 @@ import type {
   ScanRequest,
   ScanResult,
 } from "../../replica/index.ts";
+import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { catchUp } from "./catch-up.ts";
 import type {
@@ -83,6 +84,8 @@ export class LocalReplica implements ReplicaPort {
   }
 
   events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
+    // The latest revision of an import may be incomplete, and a watch would skip the rest of it.
+    if (this.driver.isImporting()) return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     return this.#tasks.run(() => this.driver.reader.events(from, bytesMax, "retained"));
   }
 
@@ -104,6 +107,10 @@ export class LocalReplica implements ReplicaPort {
   }
 
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
+    // The import would overwrite the renewal.
+    if (request.renews && this.driver.isImporting()) {
+      return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
+    }
     return this.driver.lease(request, deadlineMs);
   }
 

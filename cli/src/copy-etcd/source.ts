@@ -1,0 +1,51 @@
+/** What a copy reads: a running etcd (live-source.ts) or a snapshot file (snapshot-source.ts). */
+import type { KeyValue } from "@kvcluster/protocol/etcd";
+import type { LeaseRecord } from "@kvcluster/protocol/etcd-import";
+import { EtcdError } from "./etcd-client.ts";
+import type { Range } from "./etcd-keys.ts";
+
+/** A part of the history. */
+export interface Changes {
+  /** All changes of each revision, in order. A deleted key has version 0. */
+  readonly revisions: readonly (readonly KeyValue[])[];
+  /** No change up to this revision is missing. */
+  readonly upTo: bigint;
+}
+
+export interface Source {
+  readonly range: Range;
+  /** A text that differs for other data, so that an import doesn't resume with the wrong source. */
+  identify(): Promise<string>;
+  /** The first revision that isn't compacted. */
+  oldestRevision(): Promise<bigint>;
+  newestRevision(): Promise<bigint>;
+  /** The keys at a revision, in key order. */
+  keys(revision: bigint): AsyncGenerator<KeyValue, void, void>;
+  /** The history from a revision on, until it ends or the signal fires. */
+  changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void>;
+  /** The given leases, including ended ones, and the leases that have no keys. */
+  leases(ids: readonly bigint[]): Promise<readonly LeaseRecord[]>;
+}
+
+/** The history can't be replayed before `revision`, usually because of a compaction. */
+export class HistoryGapError extends Error {
+  override readonly name = "HistoryGapError";
+  readonly revision: bigint;
+
+  constructor(revision: bigint) {
+    super(`the source's history before revision ${revision} isn't available`);
+    this.revision = revision;
+  }
+}
+
+/** Whether a copy must continue from a later revision after this error. */
+export function isHistoryGap(error: unknown): boolean {
+  return error instanceof HistoryGapError || (error instanceof EtcdError && error.isCompacted);
+}
+
+/** Appends a change to its revision, which is the last one or a new one. */
+export function appendChange(revisions: KeyValue[][], change: KeyValue): void {
+  const last = revisions.at(-1);
+  if (last?.[0]?.modRevision === change.modRevision) last.push(change);
+  else revisions.push([change]);
+}

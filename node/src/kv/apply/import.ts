@@ -1,0 +1,247 @@
+/**
+ * Applies the steps of an import, which gives a new store the records, history and leases of an
+ * etcd under their own revisions (docs/adr/0011-import.md). Steps come from a client, so each is
+ * checked against the invariants that readers rely on.
+ */
+import { isPossibleRecord } from "../codec/record.ts";
+import { isSealedForNow } from "../reencryption.ts";
+import {
+  type Command,
+  type CommandFailure,
+  type CommandResult,
+  type ImportCommand,
+  type ImportedChange,
+  type ImportedLease,
+  type ImportState,
+  type ImportStep,
+  NO_LEASE,
+  type RecordMetadata,
+  toRevision,
+} from "../types.ts";
+import { leaseRejection } from "./lease.ts";
+import { type EffectSink, failed, type StateView } from "./state.ts";
+
+/** The longest TTL that etcd grants. */
+const TTL_MS_MAX = 9e12;
+/** The TTL of a lease that only its keys have named so far. It applies if the import is abandoned. */
+const UNKNOWN_TTL_MS = 3_600_000;
+const NO_REVISION = toRevision(0);
+
+type Replay = Extract<ImportStep, { readonly type: "replay" }>;
+
+/** Commands that change neither keys nor leases. An active import rejects all others. */
+const RUN_DURING_IMPORT: ReadonlySet<Command["type"]> = new Set<Command["type"]>([
+  "import",
+  "compact",
+  "verifyHash",
+  "changeSettings",
+  "beginReencryption",
+  "reencrypt",
+]);
+
+/** Whether an active import rejects the command. */
+export function isBlockedByImport({ settings }: StateView, { type }: Command): boolean {
+  return settings.import?.isActive === true && !RUN_DURING_IMPORT.has(type);
+}
+
+/** The records and deletions that a step contains. */
+export function changesIn(step: ImportStep): readonly ImportedChange[] {
+  return "changes" in step ? step.changes : [];
+}
+
+/** Applies a step once. A retry of the latest step succeeds and changes nothing. */
+export function applyImport(
+  view: StateView,
+  sink: EffectSink,
+  { run, sequence, step }: ImportCommand,
+): CommandResult {
+  const state = view.settings.import ?? stateBefore(view);
+  if (sequence !== state.sequence || run !== state.run) {
+    if (sequence !== state.sequence + 1) return failed(view, "IMPORT_CONFLICT");
+    if (!isAllowed(view, state, step)) return failed(view, "IMPORT_CONFLICT");
+    if (!isConsistent(view, state, step)) return failed(view, "IMPORT_INVALID");
+    const rejection = putRejection(view, changesIn(step));
+    if (rejection !== null) return failed(view, rejection);
+    const changed = applyStep(view, sink, { state, step });
+    sink.changeSettings({ ...view.settings, import: { ...state, ...changed, run, sequence } });
+  }
+  return { type: "settings", revision: view.revision };
+}
+
+/** The checks of ordinary puts, except that a missing lease will be created. */
+function putRejection(view: StateView, changes: readonly ImportedChange[]): CommandFailure | null {
+  const puts = changes.filter(({ version }) => version > 0);
+  if (!puts.every(({ value }) => isSealedForNow(view.settings, value)))
+    return "SEALING_KEY_REPLACED";
+  return leaseRejection(
+    { get: (key) => view.get(key), lease: (id) => view.lease(id) ?? { keyBytes: 0 } },
+    puts.filter(({ lease }) => lease !== NO_LEASE).map((put) => ({ type: "put", ...put })),
+  );
+}
+
+function stateBefore({ revision }: StateView): ImportState {
+  const position = { revision, changes: 0, base: revision, floor: NO_REVISION };
+  return { source: "", run: "", sequence: 0, isActive: false, isLoading: false, ...position };
+}
+
+function isAllowed(view: StateView, state: ImportState, step: ImportStep): boolean {
+  if (step.type === "finish") return state.isActive;
+  // A write after the import, or a restore, has used revisions that belong to the source.
+  if (view.revision !== state.revision) return false;
+  if (step.type !== "begin") return state.isActive;
+  return view.revision <= 1 || step.source === view.settings.import?.source;
+}
+
+function isConsistent(view: StateView, state: ImportState, step: ImportStep): boolean {
+  switch (step.type) {
+    case "begin":
+    case "finish":
+      return true;
+    case "rebase":
+      return step.revision > view.revision;
+    case "load":
+      return state.isLoading && canLoad(view, state, step.changes);
+    case "replay":
+      return canReplay(view, state, step);
+    case "leases":
+      return step.leases.every(
+        ({ lease, ttlMs, remainingMs }) =>
+          lease !== NO_LEASE && remainingMs <= ttlMs && ttlMs <= TTL_MS_MAX,
+      );
+  }
+}
+
+// Maps each byte to a distinct character.
+const singleByte = new TextDecoder("latin1");
+
+function canLoad(view: StateView, state: ImportState, changes: readonly ImportedChange[]): boolean {
+  if (new Set(changes.map(({ key }) => singleByte.decode(key))).size < changes.length) return false;
+  return changes.every((change) => {
+    const previous = view.get(change.key);
+    if (change.version === 0) return previous !== undefined;
+    const isNewer = change.modRevision > Math.max(state.floor, previous?.modRevision ?? 0);
+    return isNewer && change.modRevision <= view.revision && isPossibleRecord(change);
+  });
+}
+
+function canReplay(view: StateView, { base }: ImportState, step: Replay): boolean {
+  const latest = new Map<string, RecordMetadata>();
+  let { revision } = view;
+  for (const change of step.changes) {
+    if (change.modRevision < revision) return false;
+    revision = change.modRevision;
+    if (revision === base) continue;
+    const name = singleByte.decode(change.key);
+    if (!isSuccessor(change, latest.get(name) ?? view.get(change.key))) return false;
+    latest.set(name, change);
+  }
+  return revision <= step.revision;
+}
+
+/** Whether one put or delete leads from `previous` to `next`. If not, a change was lost. */
+function isSuccessor(next: RecordMetadata, previous: RecordMetadata | undefined): boolean {
+  if (previous !== undefined && previous.modRevision >= next.modRevision) return false;
+  if (previous === undefined || previous.version === 0) {
+    return next.version === 1 && next.createRevision === next.modRevision;
+  }
+  if (next.version === 0) return true;
+  return next.version === previous.version + 1 && next.createRevision === previous.createRevision;
+}
+
+interface Next<Step> {
+  readonly state: ImportState;
+  readonly step: Step;
+}
+
+function applyStep(
+  view: StateView,
+  sink: EffectSink,
+  { state, step }: Next<ImportStep>,
+): Partial<ImportState> {
+  switch (step.type) {
+    case "begin":
+      // A remaining TTL is stored as a past time of the lease clock, which can't be negative.
+      sink.advanceLeaseClock(TTL_MS_MAX);
+      return { source: step.source, isActive: true };
+    case "rebase": {
+      const { revision } = step;
+      const floor = state.isLoading ? state.floor : toRevision(Math.max(0, view.revision - 1));
+      sink.skipTo(revision, { keepsHistory: false });
+      return { isLoading: true, revision, changes: 0, base: revision, floor };
+    }
+    case "load":
+      sink.resumeRevision(0);
+      for (const change of step.changes) store(view, sink, { change, hasEvent: false });
+      return {};
+    case "replay":
+      return replay(view, sink, { state, step });
+    case "leases":
+      for (const lease of step.leases) setLease(view, sink, lease);
+      return {};
+    case "finish":
+      return { isActive: false };
+  }
+}
+
+function replay(
+  view: StateView,
+  sink: EffectSink,
+  { state, step }: Next<Replay>,
+): Partial<ImportState> {
+  let { changes } = state;
+  sink.resumeRevision(changes);
+  for (const change of step.changes) {
+    changes = change.modRevision === view.revision ? changes + 1 : 1;
+    if (change.modRevision === state.base) addBaseEvent(view, sink, change);
+    else store(view, sink, { change, hasEvent: true });
+  }
+  if (step.revision > view.revision) {
+    sink.skipTo(step.revision, { keepsHistory: true });
+    changes = 0;
+  }
+  return { isLoading: false, revision: step.revision, changes };
+}
+
+/** The loaded records already reflect this change, but a watch may start at its revision. */
+function addBaseEvent(view: StateView, sink: EffectSink, change: ImportedChange): void {
+  const { key, version, modRevision } = change;
+  // A watch reads the value of a put from its record.
+  if (version > 0 && view.get(key)?.modRevision !== modRevision) return;
+  // The previous version is compacted. Readers only need to know whether there was one.
+  const previousRevision = toRevision(version === 1 ? 0 : 1);
+  sink.addEvent({ type: version === 0 ? "delete" : "put", key, previousRevision });
+}
+
+/** etcd's history has no grants or revocations, so a lease exists for as long as it has keys. */
+function store(
+  view: StateView,
+  sink: EffectSink,
+  { change, hasEvent }: { readonly change: ImportedChange; readonly hasEvent: boolean },
+): void {
+  const { key, ...fields } = change;
+  const record = fields.version === 0 ? undefined : fields;
+  const previous = view.get(key);
+  const lease = record?.lease ?? NO_LEASE;
+  if (lease !== NO_LEASE && view.lease(lease) === undefined) {
+    setLease(view, sink, { lease, ttlMs: UNKNOWN_TTL_MS, remainingMs: UNKNOWN_TTL_MS });
+  }
+  if (!hasEvent) sink.load(key, record, previous);
+  else if (record !== undefined) sink.put(key, record, previous);
+  else if (previous !== undefined) sink.delete(key, change.modRevision, previous);
+  if (previous === undefined || previous.lease === NO_LEASE) return;
+  if (view.lease(previous.lease)?.keyBytes === 0) sink.endLease(previous.lease, "revoked");
+}
+
+function setLease(
+  view: StateView,
+  sink: EffectSink,
+  { lease, ttlMs, remainingMs }: ImportedLease,
+): void {
+  const stored = view.lease(lease);
+  if (ttlMs > 0 || (stored?.keyBytes ?? 0) > 0) {
+    const idleSinceMs = view.leaseClockMs - (ttlMs - remainingMs);
+    sink.grantLease(lease, { ttlMs, grantedAt: view.index, idleSinceMs });
+  } else if (stored !== undefined) {
+    sink.endLease(lease, "revoked");
+  }
+}

@@ -1,0 +1,87 @@
+/** Imports from etcd: authorizes, limits and encrypts the steps that kv/apply/import.ts applies. */
+import type { LimitsConfig } from "../../config/index.ts";
+import type { ImportCommand, ImportedChange, ImportState, ImportStep } from "../../kv/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { Permission } from "../authorization.ts";
+import { ADMIN_PERMISSIONS, type Caller, type Gate } from "../gate.ts";
+import { rejectionOf } from "../kv/writes.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import type { Sealer } from "../sealer.ts";
+
+/** Maximum number of changes or leases in one step. Every replica holds them all in memory. */
+const STEP_ITEMS_MAX = 4096;
+const NAME_CHARS_MAX = 128;
+const NOTHING = new Uint8Array(0);
+
+/** An import blocks all other writers, and decides when every lease ends. */
+const PERMISSIONS: readonly Permission[] = [
+  ...ADMIN_PERMISSIONS,
+  { verb: "write", ranges: [{ start: NOTHING, end: NOTHING }] },
+];
+
+interface Ports {
+  readonly sealer: Sealer;
+  readonly tasks: TaskQueue;
+  readonly limits: LimitsConfig;
+}
+
+/** Every method requires `admin` and `write` on all keys, or throws ApiError FORBIDDEN. */
+export class Imports {
+  readonly #gate: Gate;
+  readonly #ports: Ports;
+
+  constructor(gate: Gate, ports: Ports) {
+    this.#gate = gate;
+    this.#ports = ports;
+  }
+
+  /**
+   * Reads the store's revision and its latest import, if any, linearizably.
+   * @throws ReplicaError
+   */
+  async progress(caller: Caller): Promise<{ revision: number; state: ImportState | undefined }> {
+    await this.#gate.authorize(caller, PERMISSIONS).readBarrier(caller.deadlineMs);
+    const { revision, settings } = this.#gate.replicaForAdmin(caller).status().state;
+    return { revision, state: settings.import };
+  }
+
+  /**
+   * Applies a step, whose values are in plain text. It's safe to retry. Quotas don't limit it.
+   * @throws ApiError IMPORT_CONFLICT, IMPORT_INVALID, SEALING_KEY_MISSING, or ReplicaError
+   */
+  async apply(caller: Caller, command: ImportCommand): Promise<void> {
+    const replica = this.#gate.authorize(caller, PERMISSIONS);
+    const { run, step } = command;
+    checkLimit("the run's ID", run.length, NAME_CHARS_MAX);
+    if ("source" in step) checkLimit("the source's ID", step.source.length, NAME_CHARS_MAX);
+    if ("changes" in step || "leases" in step) {
+      const items = "changes" in step ? step.changes : step.leases;
+      checkLimit("the step", items.length, STEP_ITEMS_MAX);
+      const { leases } = await replica.summary();
+      checkLimit("the number of leases (limits.leasesMax)", leases, this.#ports.limits.leasesMax);
+    }
+    const sealed = { ...command, step: await this.#sealStep(step) };
+    const result = await replica.propose(sealed, caller.deadlineMs);
+    if (result.type === "failed") throw rejectionOf(result.code, result.revision);
+  }
+
+  async #sealStep(step: ImportStep): Promise<ImportStep> {
+    if (!("changes" in step)) return step;
+    const changes = await this.#ports.tasks.map(step.changes, (change) => this.#seal(change));
+    return { ...step, changes };
+  }
+
+  #seal(change: ImportedChange): ImportedChange {
+    const { key, value, version, modRevision } = change;
+    const { sealer, limits } = this.#ports;
+    if (key.length === 0) throw new ApiError("INVALID_KEY", "the key is empty");
+    const where = `of revision ${modRevision}`;
+    checkLimit(`a key ${where} (limits.keyBytesMax)`, key.length, limits.keyBytesMax);
+    checkLimit(`a value ${where} (limits.valueBytesMax)`, value.length, limits.valueBytesMax);
+    return { ...change, value: version === 0 ? NOTHING : sealer.seal(key, value) };
+  }
+}
+
+function checkLimit(what: string, size: number, max: number): void {
+  if (size > max) throw new ApiError("IMPORT_INVALID", `${what} is too large: ${size} > ${max}`);
+}

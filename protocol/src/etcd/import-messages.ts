@@ -1,0 +1,62 @@
+/** The messages of `kvclusterpb.Import`, which etcd doesn't have (docs/adr/0011-import.md). */
+import { KeyValue } from "./etcd-messages.ts";
+import {
+  bool,
+  int64,
+  type MessageOf,
+  message,
+  nested,
+  oneof,
+  repeated,
+  text,
+  uint32,
+} from "./message-codec.ts";
+
+/** Request of `Import/Progress`, and response of `Import/Apply`. */
+export const Empty = message({});
+
+/** A lease with its times in seconds, as etcd stores it (`leasepb.Lease`). */
+export const LeaseRecord = message({
+  ID: int64(1),
+  /** 0: the lease has ended. */
+  TTL: int64(2),
+  remainingTTL: int64(3),
+});
+export type LeaseRecord = MessageOf<typeof LeaseRecord>;
+
+/** A version of 0 deletes the key, as in etcd's events. */
+const kvs = repeated(nested(1, () => KeyValue));
+const Load = message({ kvs });
+const Replay = message({ kvs, revision: int64(2) });
+const Leases = message({ leases: repeated(nested(1, () => LeaseRecord)) });
+
+/** Request of `Import/Apply`. `ImportStep` in node/src/kv/types.ts describes the steps. */
+export const ImportRequest = message({
+  /** A random ID of the sending process. */
+  run: text(1),
+  /** One more than that of the previous step. */
+  sequence: int64(2),
+  step: oneof({
+    begin: text(3),
+    rebase: int64(4),
+    load: nested(5, () => Load),
+    replay: nested(6, () => Replay),
+    leases: nested(7, () => Leases),
+    finish: nested(8, () => Empty),
+  }),
+});
+export type ImportRequest = MessageOf<typeof ImportRequest>;
+
+/** Response of `Import/Progress`: the store's revision, and its latest import. */
+export const ImportProgress = message({
+  storeRevision: int64(1),
+  /** Empty if there was no import. */
+  source: text(2),
+  sequence: int64(3),
+  isActive: bool(4),
+  isLoading: bool(5),
+  /** The latest imported revision, and how many of its changes the store has. */
+  revision: int64(6),
+  changes: uint32(7),
+});
+export type ImportProgress = MessageOf<typeof ImportProgress>;

@@ -1,0 +1,130 @@
+/** A running Kubernetes moves from its etcd to KVCluster, as the docs describe. Needs the lab. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { requireLab } from "../../../scripts/lab.ts";
+import { startKv } from "../../integration/etcd/copy.test-kit.ts";
+import { eventually } from "../../integration/harness/polling.test-kit.ts";
+import { Kube } from "../harness/kube.test-kit.ts";
+import { bringUpLab, labHome, reachLab } from "../harness/lab.test-kit.ts";
+import { createStore, takeLabDown, useLabWith } from "./lab-on-store.ts";
+
+const LAB_ETCD = "http://127.0.0.1:12379";
+const CONTROLLERS = ["kube-controller-manager", "kube-scheduler"];
+const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+/** Kubernetes' default, which the controllers keep. */
+const LEASE_MS = 15_000;
+
+interface Listing {
+  readonly metadata: { readonly resourceVersion?: string };
+  readonly items: readonly { readonly metadata: { uid: string; resourceVersion: string } }[];
+}
+
+/** Lists every kind of object that is stored, by its path. */
+async function listEverything(kube: Kube): Promise<ReadonlyMap<string, Listing>> {
+  type Groups = { groups: { preferredVersion: { groupVersion: string } }[] };
+  type Resources = { resources: { name: string; verbs: string[] }[] };
+  const { groups } = await kube.get<Groups>("/apis");
+  const apis = groups.map(({ preferredVersion }) => `/apis/${preferredVersion.groupVersion}`);
+  const lists = new Map<string, Listing>();
+  for (const api of ["/api/v1", ...apis]) {
+    for (const { name, verbs } of (await kube.get<Resources>(api)).resources) {
+      const path = `${api}/${name}`;
+      if (verbs.includes("watch")) lists.set(path, await kube.get<Listing>(path));
+    }
+  }
+  return lists;
+}
+
+function versionsOf({ items }: Listing): ReadonlyMap<string, string> {
+  return new Map(items.map(({ metadata }) => [metadata.uid, metadata.resourceVersion]));
+}
+
+/** Leases and nodes keep changing, so each list is repeated at its own revision. */
+async function assertSameVersions(kube: Kube, lists: ReadonlyMap<string, Listing>): Promise<void> {
+  for (const [path, list] of lists) {
+    const [before, { resourceVersion }] = [versionsOf(list), list.metadata];
+    const exact = `${path}?resourceVersionMatch=Exact&resourceVersion=${resourceVersion}`;
+    assert.deepEqual(versionsOf(await kube.get<Listing>(exact)), before, path);
+    if (!/(configmaps|roles|serviceaccounts|namespaces|deployments)$/.test(path)) continue;
+    assert.partialDeepStrictEqual(versionsOf(await kube.get<Listing>(path)), before, path);
+  }
+}
+
+/** Waits until each controller has renewed its lease after a time, and returns the tenures. */
+function tenuresAfter(kube: Kube, timeMs: number): Promise<readonly object[]> {
+  const read = async (name: string): Promise<object> => {
+    const { spec } = await kube.get<{ spec: { renewTime: string } }>(`${LEASES}/${name}`);
+    const { renewTime, ...tenure } = spec;
+    assert.ok(Date.parse(renewTime) > timeMs, `${name} last renewed its lease at ${renewTime}`);
+    return tenure;
+  };
+  return eventually("the leases are renewed", () => Promise.all(CONTROLLERS.map(read)), {
+    everyMs: 500,
+  });
+}
+
+/** Kills a process of the lab. @returns its command line */
+function kill(name: string): readonly string[] {
+  const pid = Number(readFileSync(join(labHome(), "run/pid", name), "utf8"));
+  const command = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(0, -1);
+  process.kill(pid, "SIGKILL");
+  return command;
+}
+
+function startApiServer(flags: readonly string[]): void {
+  const log = openSync(join(labHome(), "run/log/kube-apiserver.log"), "a");
+  const child = spawn("kube-apiserver", flags, { detached: true, stdio: ["ignore", log, log] });
+  writeFileSync(join(labHome(), "run/pid/kube-apiserver"), `${child.pid}`);
+  child.unref();
+  closeSync(log);
+}
+
+/** Needs the controller manager, the scheduler and a kubelet. */
+async function deploy(kube: Kube, name: string): Promise<void> {
+  await kube.kubectl(["create", "deployment", name, "--image=busybox:1", "--", "sleep", "3600"]);
+  await kube.kubectl(["rollout", "status", `deployment/${name}`, "--timeout=100s"]);
+}
+
+test("Kubernetes moves from etcd with one restart of its API server", async (t) => {
+  const lab = requireLab();
+  takeLabDown(lab);
+  const { store, caFile, etcdFlags } = await createStore();
+  t.after(() => store.destroy());
+  await store.form();
+  const elected = 'exec "$original" "$@" --leader-elect=true';
+  useLabWith(lab, Object.fromEntries(CONTROLLERS.map((name) => [name, elected])));
+  await bringUpLab(lab);
+  await reachLab();
+  const kube = await Kube.connect();
+  t.after(() => kube.close());
+
+  const to = store.nodes.map(({ etcdAddress }) => `https://${etcdAddress}`).join();
+  const flags = ["--follow", "--keep-revisions", "--ca-file", caFile];
+  const copy = startKv(t, store, ["copy-etcd", LAB_ETCD, to, ...flags]);
+  await copy.prints(/press Ctrl-C/);
+  await deploy(kube, "before");
+  const lists = await listEverything(kube);
+  const tenures = await tenuresAfter(kube, Date.now());
+
+  const stoppedAtMs = Date.now();
+  // The program, and the lab's `--etcd-servers` with its value, come first.
+  const otherFlags = kill("kube-apiserver").slice(3);
+  t.diagnostic(await copy.finish());
+  t.diagnostic(`the copy finished ${Date.now() - stoppedAtMs} ms after the API server stopped`);
+  kill("etcd");
+  startApiServer([...etcdFlags(), ...otherFlags]);
+  await eventually("the API server is ready", () => kube.text("/readyz"), { everyMs: 250 });
+  t.diagnostic(`the API server was ready after ${Date.now() - stoppedAtMs} ms`);
+
+  // A controller that loses its lease exits, and nothing restarts it here.
+  assert.deepEqual(await tenuresAfter(kube, stoppedAtMs + LEASE_MS), tenures);
+  await assertSameVersions(kube, lists);
+  await deploy(kube, "after");
+  const objects = [...lists.values()].flatMap(({ items }) => items).length;
+  t.diagnostic(`${objects} objects of ${lists.size} kinds kept their resourceVersion`);
+  assert.ok(objects > 200);
+  store.assertNoUnexpectedEnd();
+});
