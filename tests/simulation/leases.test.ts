@@ -141,7 +141,9 @@ for (const [what, change] of Object.entries(changes)) {
   });
 }
 
-for (const [what, change] of Object.entries({ ...changes, stay: async () => undefined })) {
+const changesOrNone: typeof changes = { ...changes, stay: async () => undefined };
+
+for (const [what, change] of Object.entries(changesOrNone)) {
   test(`an import blocks writes and expiries until it ends, while leaders ${what}`, async () => {
     const trio = await startTrio();
     const owner = new Owner(trio);

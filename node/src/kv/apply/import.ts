@@ -240,7 +240,7 @@ function setLease(
   const stored = view.lease(lease);
   if (ttlMs > 0 || (stored?.keyBytes ?? 0) > 0) {
     const idleSinceMs = view.leaseClockMs - (ttlMs - remainingMs);
-    sink.grantLease(lease, { ttlMs, grantedAt: view.index, idleSinceMs });
+    sink.grantLease(lease, { ttlMs, owner: "", grantedAt: view.index, idleSinceMs });
   } else if (stored !== undefined) {
     sink.endLease(lease, "revoked");
   }
