@@ -70,8 +70,9 @@ components:
         404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL`
         500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503,
         `NOT_BOOTSTRAPPED` 503, `STARTING` 503, `REMOVED` 503, `CORRUPT` 503, `NEWER_VERSION` 503,
-        `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503,
-        `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
+        `IMPORT_IN_PROGRESS` 503, `IMPORT_CONFLICT` 409, `IMPORT_INVALID` 422, `UPGRADE_PENDING`
+        503, `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504,
+        `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
     PutResponse:
       type: object
       required:
@@ -2288,6 +2289,8 @@ components:
                     const: DISK_LOW
                   - type: string
                     const: AUDIT_LOG_BLOCKED
+                  - type: string
+                    const: IMPORT_IN_PROGRESS
                   - type: string
                     const: WRITES_FAILING
               message:

@@ -23,7 +23,7 @@ import { type EffectSink, failed, type StateView } from "./state.ts";
 
 /** The longest TTL that etcd grants. */
 const TTL_MS_MAX = 9e12;
-/** The TTL of a lease that only its keys have named so far. It applies if the import is abandoned. */
+/** The TTL of a lease that only its keys have named. It applies if the import is abandoned. */
 const UNKNOWN_TTL_MS = 3_600_000;
 const NO_REVISION = toRevision(0);
 

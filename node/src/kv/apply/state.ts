@@ -60,7 +60,7 @@ export interface EffectSink {
   skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
   /** Continues the latest revision, to which earlier entries have added this many changes. */
   resumeRevision(changes: number): void;
-  /** Sets or removes a record without an event. The latest revision must be the compact revision. */
+  /** Sets or removes a record without an event. Only valid at the compact revision. */
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void;
   /** Adds an event to the latest revision, and changes no record. */
   addEvent(event: StoredEvent): void;

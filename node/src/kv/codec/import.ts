@@ -4,7 +4,7 @@
  *   command  run as text, sequence, type of the step u8, its fields
  *   change   key, modRevision, createRevision, version, lease, sealed value
  *   lease    ID, ttlMs, remainingMs
- *   state    source and run as text, sequence, active u8, loading u8, revision, changes, base, floor
+ *   state    source, run (texts), sequence, active u8, loading u8, revision, changes, base, floor
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../codec/index.ts";
 import {
