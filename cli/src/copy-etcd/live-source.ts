@@ -147,16 +147,24 @@ export class LiveSource implements Source {
     return { ID, TTL: grantedTTL, remainingTTL: BigInt(remaining) };
   }
 
+  /** Fragments cost etcd much CPU, so they're only requested for a response that is too long. */
   async *#follow(from: bigint, signal: AbortSignal): AsyncGenerator<Changes, void, void> {
     let next = from;
+    let fragment = false;
     while (!signal.aborted) {
       // Fails if the source can't be reached, and authenticates again.
       const newest = await this.newestRevision();
       // A source that was restored has other changes with the same revisions.
       if (newest < next - 1n) throw new HistoryGapError(newest);
-      for await (const changes of this.#watch(next, signal)) {
-        next = changes.upTo + 1n;
-        yield changes;
+      try {
+        for await (const changes of this.#watch(next, signal, fragment)) {
+          next = changes.upTo + 1n;
+          yield changes;
+        }
+        fragment = false;
+      } catch (error) {
+        if (fragment || !(error instanceof EtcdError && error.isTooLong)) throw error;
+        fragment = true;
       }
       await pause(RECONNECT_PAUSE_MS, signal);
     }
@@ -171,9 +179,14 @@ export class LiveSource implements Source {
   }
 
   /** On an old etcd, it watches all keys: then every revision has an event. */
-  async *#watch(from: bigint, signal: AbortSignal): AsyncGenerator<Changes, void, void> {
+  async *#watch(
+    from: bigint,
+    signal: AbortSignal,
+    fragment: boolean,
+  ): AsyncGenerator<Changes, void, void> {
     const isOrdered = await this.#hasOrderedProgress();
-    const request = watchFrom(from, isOrdered ? this.range : rangeOfPrefix(new Uint8Array(0)));
+    const range = isOrdered ? this.range : rangeOfPrefix(new Uint8Array(0));
+    const request = watchFrom(from, range, fragment);
     const progressMs = isOrdered ? PROGRESS_INTERVAL_MS : OLD_PROGRESS_INTERVAL_MS;
     const pending: KeyValue[][] = [];
     let upTo = from - 1n;
@@ -187,6 +200,7 @@ export class LiveSource implements Source {
       upTo = reached;
       const wanted = revisions.map((kvs) => kvs.filter(({ key }) => isInRange(key, this.range)));
       yield { revisions: wanted, upTo };
+      if (fragment && !response.fragment) return;
     }
   }
 }
@@ -201,7 +215,11 @@ function takeWholeRevisions(pending: KeyValue[][], response: WatchResponse): Key
   return pending.splice(0, pending.length - Number(fragment));
 }
 
-function watchFrom(startRevision: bigint, { start, end }: Range): WatchCreateRequest {
+function watchFrom(
+  startRevision: bigint,
+  { start, end }: Range,
+  fragment: boolean,
+): WatchCreateRequest {
   return {
     key: start,
     rangeEnd: end,
@@ -210,7 +228,6 @@ function watchFrom(startRevision: bigint, { start, end }: Range): WatchCreateReq
     filters: [],
     prevKv: false,
     watchId: 0n,
-    // Otherwise a thousand revisions come in one message.
-    fragment: true,
+    fragment,
   };
 }

@@ -169,3 +169,17 @@ test(
     await assert.rejects((await beginImport(other, async () => undefined)).finish(), /differ in/);
   }, ONE_NODE),
 );
+
+test(
+  "a history that is too long for one message is read in fragments",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const move = await prepareMove(cluster, t);
+    const value = "x".repeat(500_000);
+    for (let n = 0; n < 55; n += 1)
+      await move.source.write(...["a", "b", "c"].map((key) => put(key, value)));
+    await move.copy().exits(0);
+    await assertSameHistory(move, 55n, 56n);
+    assert.deepEqual(await move.target.list("", 2n), await move.source.list("", 2n));
+  }, ONE_NODE),
+);

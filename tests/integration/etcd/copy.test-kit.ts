@@ -122,7 +122,7 @@ export class Store extends EtcdClient {
 
   /** The events from one revision to another, which must have one, with previous values. */
   async events(from: bigint, to: bigint, prefix = ""): Promise<readonly messages.Event[]> {
-    const fields = { ...spanOf(prefix), startRevision: from, prevKv: true, fragment: true };
+    const fields = { ...spanOf(prefix), startRevision: from, prevKv: true };
     const options = { signal: new AbortController().signal, progressMs: 60_000 };
     const parts: (readonly messages.Event[])[] = [];
     for await (const response of this.watch(
@@ -131,7 +131,7 @@ export class Store extends EtcdClient {
     )) {
       assert.ok(!response.canceled, `compacted at ${response.compactRevision}`);
       parts.push(response.events);
-      if (!response.fragment && response.events.at(-1)?.kv?.modRevision === to) return parts.flat();
+      if (response.events.at(-1)?.kv?.modRevision === to) return parts.flat();
     }
     return assert.fail("the watch was interrupted");
   }
