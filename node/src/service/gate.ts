@@ -34,6 +34,7 @@ import type {
   Permission,
   RulesFilter,
 } from "./authorization.ts";
+import { rejectionOf } from "./kv/writes.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
 import type { ReplicaPort } from "./replica/port.ts";
