@@ -123,7 +123,7 @@ for (const streams of [1, 2_000]) {
         }
         assert.equal(await metric(node, "kvcluster_raft_term"), term);
       },
-      { environment: environmentWith(1536), servesEtcd: true },
+      { environment: environmentWith(2048), servesEtcd: true },
     ),
   );
 }
