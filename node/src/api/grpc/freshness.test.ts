@@ -117,3 +117,19 @@ test("a restarted node serves no stale read until it has caught up with itself",
   const { statusCode, headers } = await api.send({ url: "/v1/kv/k?consistency=stale" });
   assert.deepEqual([statusCode, headers["x-kv-staleness"]], [404, "unknown"]);
 });
+
+test("a node that is applying a long entry gets 30 s, as long as it has a leader", async (t) => {
+  await using api = await makeApi(...flags);
+  const { memory } = api.node;
+  const status = memory.status();
+  const isStale = (staleness: number, raft: object): boolean => {
+    memory.staleness = staleness;
+    t.mock.method(memory, "status", () => ({ ...status, raft: { ...status.raft, ...raft } }));
+    return api.setup.service.freshness.problem() !== null;
+  };
+  const commitIndex = status.state.appliedIndex + 1;
+  assert.equal(isStale(30_000, { commitIndex }), false);
+  assert.equal(isStale(30_001, { commitIndex }), true);
+  assert.equal(isStale(AGE_MS_MAX + 1, { commitIndex, leader: null }), true);
+  assert.equal(isStale(AGE_MS_MAX + 1, { commitIndex: commitIndex - 1 }), true);
+});

@@ -12,6 +12,11 @@ import { ApiError } from "../api-error.ts";
  * three more before it ends streams (v3rpc/interceptor.go), so an ordinary election ends none.
  */
 const ELECTION_TIMEOUTS = 5;
+/**
+ * The limit for a node that has a leader and is still applying committed entries. A large range
+ * delete takes seconds on every node at once, so its clients would find no better one.
+ */
+const APPLYING_AGE_MS_MAX = 30_000;
 
 export class Freshness {
   readonly #node: AdminPort;
@@ -38,8 +43,15 @@ export class Freshness {
   problem(): ApiError | null {
     const ageMs = this.#node.replica()?.stalenessMs() ?? 0;
     if (ageMs <= this.#ageMsMax) return null;
+    if (ageMs <= APPLYING_AGE_MS_MAX && this.#isApplying) return null;
     const why = `this node hasn't caught up with its cluster for ${Math.round(ageMs)} ms`;
     return new ApiError("STALENESS_EXCEEDED", `${why}. Reconnect to another node`);
+  }
+
+  get #isApplying(): boolean {
+    const status = this.#node.replica()?.status();
+    if (status === undefined || status.raft.leader === null) return false;
+    return status.state.appliedIndex < status.raft.commitIndex;
   }
 
   /** Calls `onStale` repeatedly while there is a problem, until the returned function is called. */
