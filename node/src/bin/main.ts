@@ -20,6 +20,7 @@ import { type NodeProcess, startNodeProcess } from "../server/node-process.ts";
 import { createRealRuntime } from "../server/real-runtime.ts";
 import { version } from "../server/version.ts";
 import { StorageError } from "../storage/index.ts";
+import { collectNearLimit } from "./memory-pressure.ts";
 
 /** Exit codes, as documented in docs/operations/local-cluster.md. */
 const exitCodes = {
@@ -127,9 +128,10 @@ const HEAP_GROWTH_MEMORY_BYTES_MIN = 2 ** 30;
  * before. Call it after the start: a thread that starts with other flags compiles Node's own code
  * again.
  */
-function letHeapGrow({ memoryBytes }: Config): void {
-  if ((memoryBytes || availableMemoryBytes()) < HEAP_GROWTH_MEMORY_BYTES_MIN) return;
-  setFlagsFromString("--heap-growing-percent=300");
+function tuneCollector(config: Config): void {
+  const memoryBytes = config.memoryBytes || availableMemoryBytes();
+  if (memoryBytes < HEAP_GROWTH_MEMORY_BYTES_MIN) collectNearLimit(memoryBytes);
+  else setFlagsFromString("--heap-growing-percent=300");
 }
 
 process.on("SIGTERM", endWhileStarting);
@@ -142,5 +144,5 @@ if (process.argv.some((word) => word.startsWith(`--${TUNING_FLAG}`))) {
 }
 void start(config, log).then((running) => {
   stopAtSignal(running, log);
-  letHeapGrow(config);
+  tuneCollector(config);
 });

@@ -13,11 +13,13 @@ import { mintToken } from "@kvcluster/client";
 import { defaultLimits } from "@kvcluster/protocol";
 import { RangeRequest, WatchRequest } from "@kvcluster/protocol/etcd";
 import { onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
-import { environmentWith, MIB, peakMiB } from "../harness/memory-limit.test-kit.ts";
+import { environmentWith, MIB, mappedMiB, peakMiB } from "../harness/memory-limit.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const SMALLEST_MIB = 256;
+/** Left for the code that is running, and for the kernel. */
+const RESERVE_MIB = 16;
 const KEYS = 4;
 const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
 /** Served, rejected, or too late. */
@@ -261,9 +263,13 @@ async function scenario(
   return peakMiB(node);
 }
 
-function onNodeWith(memoryMiB: number, check: (peak: number) => void) {
+function onNodeWith(memoryMiB: number, check: (peak: number, mapped: number) => void) {
   return onCluster(
-    async (cluster, t) => check(await scenario(cluster, memoryMiB, (text) => t.diagnostic(text))),
+    async (cluster, t) =>
+      check(
+        await scenario(cluster, memoryMiB, (text) => t.diagnostic(text)),
+        mappedMiB(await cluster.leader()),
+      ),
     { nodes: 1, environment: environmentWith(memoryMiB), servesEtcd: true, settings },
   );
 }
@@ -274,10 +280,11 @@ test(
   onNodeWith(512, (peak) => assert.ok(peak < 512, `the peak was ${peak} MiB`)),
 );
 
-// Its resident memory does exceed 256 MiB, so the peak is only reported. See "The memory budget" in
-// docs/internals/resources.md.
 test(
-  "a node with 256 MiB keeps the budget's guarantees with every kind at its maximum",
+  "a node with 256 MiB allocates less than that with every kind at its maximum",
   { timeout: 600_000 },
-  onNodeWith(SMALLEST_MIB, () => undefined),
+  onNodeWith(SMALLEST_MIB, (peak, mapped) => {
+    const what = `the peak was ${peak} MiB, of which ${mapped} were mapped files`;
+    assert.ok(peak - mapped < SMALLEST_MIB - RESERVE_MIB, what);
+  }),
 );

@@ -33,7 +33,16 @@ interface Variable {
 
 /** Resident memory, mapped files included, at its highest since the process began. */
 export function peakMiB(node: TestNode): number {
+  return statusMiB(node, "VmHWM");
+}
+
+/** The resident part of mapped files. The kernel evicts it before it kills a container. */
+export function mappedMiB(node: TestNode): number {
+  return statusMiB(node, "RssFile");
+}
+
+function statusMiB(node: TestNode, field: string): number {
   const status = readFileSync(`/proc/${node.pid}/status`, "utf8");
-  const [, kibibytes] = /VmHWM:\s+(\d+) kB/.exec(status) ?? [];
+  const [, kibibytes] = new RegExp(`${field}:\\s+(\\d+) kB`).exec(status) ?? [];
   return Number(kibibytes) / 1024;
 }
