@@ -183,3 +183,28 @@ test(
     assert.deepEqual(await move.target.list("", 2n), await move.source.list("", 2n));
   }, ONE_NODE),
 );
+
+test(
+  "an etcd user who may only read one prefix can copy it",
+  DEADLINE,
+  onCluster(async (cluster, t) => {
+    const { etcd, source, target, copy } = await prepareMove(cluster, t);
+    for (const id of [1n, 2n]) await source.grant(id);
+    await source.write(put("app/a", "v", 1n), put("other", "v", 2n));
+    const expected = await source.list("app/");
+    const setup = [
+      "user add root:secret",
+      "user add app:secret",
+      "role add app",
+      "role grant-permission app read app/ --prefix",
+      "user grant-role app app",
+      "auth enable",
+    ];
+    for (const command of setup) await etcd.ctl(...command.split(" "));
+    const user = join(cluster.directory, "user");
+    await writeFile(user, "app:secret");
+    await copy("--prefix", "app/", "--from-user-file", user).exits(0);
+    assert.deepEqual(await target.list(), expected);
+    assert.deepEqual([await target.renew(1n), await target.renew(2n)], [600n, 0n]);
+  }, ONE_NODE),
+);

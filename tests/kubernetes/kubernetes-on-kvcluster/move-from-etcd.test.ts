@@ -1,13 +1,13 @@
 /** A running Kubernetes moves from its etcd to KVCluster, as the docs describe. Needs the lab. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { requireLab } from "../../../scripts/lab.ts";
 import { startKv } from "../../integration/etcd/copy.test-kit.ts";
 import { eventually } from "../../integration/harness/polling.test-kit.ts";
-import { Kube } from "../harness/kube.test-kit.ts";
+import { Kube, mustRun } from "../harness/kube.test-kit.ts";
 import { bringUpLab, labHome, reachLab } from "../harness/lab.test-kit.ts";
 import { createStore, takeLabDown, useLabWith } from "./lab-on-store.ts";
 
@@ -66,20 +66,21 @@ function tenuresAfter(kube: Kube, timeMs: number): Promise<readonly object[]> {
   });
 }
 
-/** Kills a process of the lab. @returns its command line */
-function kill(name: string): readonly string[] {
+/** Kills a process of the lab. @returns its arguments */
+async function kill(name: string): Promise<readonly string[]> {
   const pid = Number(readFileSync(join(labHome(), "run/pid", name), "utf8"));
-  const command = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(0, -1);
+  const args = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(1, -1);
   process.kill(pid, "SIGKILL");
-  return command;
+  // A zombie has one thread.
+  const threads = (): Promise<readonly string[]> => readdir(`/proc/${pid}/task`).catch(() => []);
+  await eventually(`${name} has ended`, async () => (await threads()).length <= 1);
+  return args;
 }
 
-function startApiServer(flags: readonly string[]): void {
-  const log = openSync(join(labHome(), "run/log/kube-apiserver.log"), "a");
-  const child = spawn("kube-apiserver", flags, { detached: true, stdio: ["ignore", log, log] });
-  writeFileSync(join(labHome(), "run/pid/kube-apiserver"), `${child.pid}`);
-  child.unref();
-  closeSync(log);
+/** Starts a process as the lab does, so that `lab down` ends it. */
+async function start(name: string, args: readonly string[]): Promise<void> {
+  const script = 'setsid "$0" "$@" >>"log/$0.log" 2>&1 </dev/null & echo $! >"pid/$0"';
+  await mustRun("bash", ["-c", script, name, ...args], { cwd: join(labHome(), "run") });
 }
 
 /** Needs the controller manager, the scheduler and a kubelet. */
@@ -94,10 +95,11 @@ test("Kubernetes moves from etcd with one restart of its API server", async (t) 
   const { store, caFile, etcdFlags } = await createStore();
   t.after(() => store.destroy());
   await store.form();
-  const elected = 'exec "$original" "$@" --leader-elect=true';
-  useLabWith(lab, Object.fromEntries(CONTROLLERS.map((name) => [name, elected])));
+  useLabWith(lab, {});
   await bringUpLab(lab);
   await reachLab();
+  // The lab runs them without leader election.
+  for (const name of CONTROLLERS) await start(name, [...(await kill(name)), "--leader-elect=true"]);
   const kube = await Kube.connect();
   t.after(() => kube.close());
 
@@ -110,12 +112,12 @@ test("Kubernetes moves from etcd with one restart of its API server", async (t) 
   const tenures = await tenuresAfter(kube, Date.now());
 
   const stoppedAtMs = Date.now();
-  // The program, and the lab's `--etcd-servers` with its value, come first.
-  const otherFlags = kill("kube-apiserver").slice(3);
-  t.diagnostic(await copy.finish());
+  // The lab's `--etcd-servers` and its value come first.
+  const otherFlags = (await kill("kube-apiserver")).slice(2);
+  await copy.finish();
   t.diagnostic(`the copy finished ${Date.now() - stoppedAtMs} ms after the API server stopped`);
-  kill("etcd");
-  startApiServer([...etcdFlags(), ...otherFlags]);
+  await kill("etcd");
+  await start("kube-apiserver", [...etcdFlags(), ...otherFlags]);
   await eventually("the API server is ready", () => kube.text("/readyz"), { everyMs: 250 });
   t.diagnostic(`the API server was ready after ${Date.now() - stoppedAtMs} ms`);
 
