@@ -118,6 +118,13 @@ export const suites: readonly Suite[] = [
     findObstacle: needs("go", "etcd", "etcdctl"),
   },
   {
+    name: "ecosystem",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 60,
+    findObstacle: needs("apt-get", "go", "micromamba"),
+  },
+  {
     name: "slow-links",
     tier: "test-long",
     isExclusive: true,

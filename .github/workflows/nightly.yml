@@ -36,6 +36,7 @@ jobs:
           - ordinary-clients
           - slow-links
           - conformance
+          - ecosystem
           - newcomer release
           - arm64
     env:
@@ -48,11 +49,13 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           test-tools: "true"
-      - if: matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients'
+      - if: matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem'
         uses: actions/setup-go@v6
         with:
           go-version: stable
           cache: false
+      - if: matrix.suite == 'ecosystem'
+        uses: mamba-org/setup-micromamba@v2
       - if: matrix.suite == 'arm64' || matrix.suite == 'slow-links'
         run: |
           sudo apt-get update

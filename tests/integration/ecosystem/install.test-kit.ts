@@ -1,0 +1,58 @@
+/** Installs the programs of this suite. All but Debian's go to the user's cache directory. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { homedir } from "node:os";
+import { join } from "node:path";
+
+const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "kvcluster-tests");
+
+/** Our code that drives libraries. */
+export const programs: string = join(import.meta.dirname, "programs");
+
+function run([command = "", ...args]: readonly string[], cwd = "/"): void {
+  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
+  execFileSync(command, args, { cwd, env, maxBuffer: 2 ** 26, stdio: ["ignore", "pipe", "pipe"] });
+}
+
+/** Runs a command in a new directory with these files, unless it has succeeded before. */
+function installOnce(command: readonly string[], files: Record<string, string> = {}): string {
+  const directory = join(cache, hash("sha256", JSON.stringify([command, files])).slice(0, 16));
+  if (existsSync(join(directory, "installed"))) return directory;
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+  run(command, directory);
+  writeFileSync(join(directory, "installed"), "");
+  return directory;
+}
+
+/** Needs root, unless the packages are already installed. */
+export function fromDebian(...packages: readonly string[]): void {
+  const { stdout } = spawnSync("dpkg", ["--status", ...packages], { encoding: "utf8" });
+  if (stdout.match(/^Status: .* installed$/gm)?.length === packages.length) return;
+  run(["apt-get", "update"]);
+  run(["apt-get", "install", "--yes", "--no-install-recommends", ...packages]);
+}
+
+/** Returns the path of a binary. @param spec `name=version` */
+export function fromCondaForge(spec: string, binary: string): string {
+  const create = ["micromamba", "create", "--yes", "--prefix", "./env", "-c", "conda-forge", spec];
+  return join(installOnce(create), "env/bin", binary);
+}
+
+/** Builds a file of programs/, and returns the binary's path. @param module `path version` */
+export function fromGo(module: string, source: string): string {
+  const files = {
+    "go.mod": `module program\ngo 1.26\nrequire ${module}\n`,
+    "main.go": readFileSync(join(programs, source), "utf8"),
+  };
+  return join(installOnce(["go", "build", "-mod=mod", "."], files), "program");
+}
+
+/** Returns the package's exports. */
+export function fromNpm(name: string, version: string): ReturnType<NodeJS.Require> {
+  const install = ["npm", "install", "--ignore-scripts", `${name}@${version}`];
+  return createRequire(`${installOnce(install, { "package.json": "{}" })}/`)(name);
+}

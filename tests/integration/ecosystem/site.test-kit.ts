@@ -1,0 +1,136 @@
+/** Three nodes whose users have a password and one prefix each, and the programs that use them. */
+import assert from "node:assert/strict";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { type Grant, USER_ISSUER } from "@kvcluster/protocol";
+import { generatePassword } from "../../../client/src/password.ts";
+import { createCa, issueCertificate, validForDays } from "../../../local/src/index.ts";
+import { type ClusterOptions, runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+
+/** Includes the installation of a program. */
+export const DEADLINE: { readonly timeout: number } = { timeout: 1_200_000 };
+
+export function readWrite(prefix: string): Grant {
+  return { prefix, verbs: ["read", "write"] };
+}
+
+/** A child process and its output. */
+export class Program {
+  output = "";
+  /** Resolves with the exit code. */
+  readonly ended: Promise<number | null>;
+  readonly #child: ChildProcess;
+
+  constructor([command = "", ...args]: readonly string[], options: SpawnOptions) {
+    this.#child = spawn(command, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+    const append = (text: unknown): void => {
+      this.output += String(text);
+    };
+    this.#child.stdout?.on("data", append);
+    this.#child.stderr?.on("data", append);
+    this.ended = new Promise((resolve) => this.#child.on("error", append).once("close", resolve));
+  }
+
+  prints(pattern: RegExp): Promise<RegExpExecArray> {
+    const what = `${this.#child.spawnfile} prints ${pattern}`;
+    return eventually(what, () => pattern.exec(this.output), { withinMs: 120_000 });
+  }
+
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    this.#child.kill(signal);
+    await this.ended;
+  }
+}
+
+export interface Site {
+  readonly cluster: TestCluster;
+  readonly directory: string;
+  /** `host:port` of each node. */
+  readonly endpoints: readonly string[];
+  passwordOf(user: string): string;
+  /** ENDPOINTS, NAME and PASSWORD. With TLS, also the paths CA, CERT and KEY. */
+  environmentOf(user: string): Record<string, string>;
+  /** Writes a file into the directory, and returns its path. */
+  write(name: string, content: string | object): string;
+  /** Runs a program in the directory, at most until the end of the test. */
+  start(command: readonly string[], options?: SpawnOptions): Program;
+}
+
+interface SiteOptions {
+  /** The only grant of each user. */
+  readonly users: Readonly<Record<string, Grant>>;
+  /** Nodes use TLS, and each user also has a certificate. */
+  readonly hasTls?: true;
+  readonly auth?: Readonly<Record<string, number>>;
+}
+
+async function configure({ users, hasTls, auth }: SiteOptions, write: Site["write"]) {
+  const ca = await createCa("Ecosystem", validForDays(1));
+  const issue = async (name: string) => {
+    const { cert, key } = await issueCertificate(ca, [name], validForDays(1));
+    const CA = write("ca.pem", ca.cert);
+    return { CA, CERT: write(`${name}.pem`, cert), KEY: write(`${name}.key`, key) };
+  };
+  const environments = new Map<string, Record<string, string>>();
+  const rules: { users: object[]; policies: object[] } = { users: [], policies: [] };
+  for (const [name, grant] of Object.entries(users)) {
+    const { password, hash } = await generatePassword();
+    environments.set(name, { NAME: name, PASSWORD: password, ...(hasTls && (await issue(name))) });
+    rules.users.push({ name, passwordHashes: [hash] });
+    for (const iss of [USER_ISSUER, "client-certificate"]) {
+      rules.policies.push({ name: `${name}-${iss}`, match: { iss, sub: name }, grants: [grant] });
+    }
+  }
+  const { CA, CERT, KEY } = await issue("127.0.0.1");
+  const settings = {
+    auth: { ...auth, policiesFile: write("policies.json", rules) },
+    ...(hasTls && { tls: { certificateFile: CERT, keyFile: KEY, identityCaFile: CA } }),
+  };
+  const options: ClusterOptions = { settings, servesEtcd: true, ...(hasTls && { ca: ca.cert }) };
+  return { environments, options };
+}
+
+/** Runs a test on a new site. A failure shows the end of every program's output. */
+export async function onSite(
+  t: TestContext,
+  setup: SiteOptions,
+  scenario: (site: Site) => Promise<void>,
+): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), "kvcluster-ecosystem-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const write: Site["write"] = (name, content) => {
+    const path = join(directory, name);
+    const text = typeof content === "string" ? content : JSON.stringify(content);
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  };
+  const { environments, options } = await configure(setup, write);
+  const started: Program[] = [];
+  const start: Site["start"] = (command, more = {}) => {
+    const env = { PATH: process.env["PATH"], HOME: directory, ...more.env };
+    const program = new Program(command, { cwd: directory, signal: t.signal, ...more, env });
+    started.push(program);
+    return program;
+  };
+  const passwordOf = (user: string) => environments.get(user)?.["PASSWORD"] ?? assert.fail(user);
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const endpoints = cluster.nodes.map(({ etcdAddress }) => etcdAddress);
+    const environmentOf = (user: string) => ({
+      ENDPOINTS: endpoints.join(),
+      ...environments.get(user),
+    });
+    try {
+      await scenario({ cluster, directory, endpoints, passwordOf, environmentOf, write, start });
+    } catch (error) {
+      for (const { output } of started) process.stderr.write(`${output.slice(-4_000)}\n\n`);
+      throw error;
+    } finally {
+      await Promise.all(started.map((program) => program.stop()));
+    }
+  };
+  await runScenario(t, play, options);
+}
