@@ -17,7 +17,15 @@ const groups: readonly Group[] = [
   { text: "Recipes", pages: ["recipes/README.md", "recipes/*.md"] },
   {
     text: "Use it",
-    pages: ["api.md", "client.md", "reference/client.md", "etcd.md", "reference/errors.md"],
+    pages: [
+      "api.md",
+      "client.md",
+      "reference/client.md",
+      "etcd.md",
+      "etcd-programs.md",
+      "etcd-monitoring.md",
+      "reference/errors.md",
+    ],
   },
   {
     text: "Run it",

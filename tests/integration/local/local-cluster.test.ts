@@ -58,6 +58,12 @@ function codeOf({ body }: Response): string {
 async function useWithCurl(local: LocalRun): Promise<void> {
   const path = "/v1/kv/app/one";
   const put = await send(local, ["PUT", path], { body: "1" });
+  const viaGateway = await request(`http://127.0.0.1:${local.env["ETCD_PORT_BASE"]}/v3/kv/range`, {
+    method: "POST",
+    headers: { authorization: local.token },
+    body: JSON.stringify({ key: btoa("app/one") }),
+  });
+  assert.partialDeepStrictEqual(await viaGateway.body.json(), { kvs: [{ value: btoa("1") }] });
   assert.equal(put.status, 201);
   const get = await send(local, ["GET", path]);
   assert.deepEqual([get.status, get.body], [200, "1"]);

@@ -164,7 +164,8 @@ function p99(buckets: string): string {
 function latencyAlerts(cluster: KVCluster): Alert[] {
   const of = seriesOf(cluster);
   const title = titleOf(cluster);
-  const writes = 'method=~"PUT|DELETE|POST",route=~"/v1/(kv|batch).*"';
+  const routes = "/v1/(kv|batch).*|/etcdserverpb.KV/(Put|DeleteRange|Txn)";
+  const writes = `method=~"PUT|DELETE|POST",route=~"${routes}"`;
   const failed = `sum(rate(${of("kvcluster_proposals_failed_total")}[5m]))`;
   const accepted = `sum(rate(${of("kvcluster_proposals_accepted_total")}[5m]))`;
   return [
