@@ -36,6 +36,8 @@ export interface Identity {
   readonly limits?: ClientLimits;
   /** Set for a user. Identifies the password that it logged in with. */
   readonly credentialId?: string;
+  /** Set for a user. Its token's `exp` in milliseconds since 1970, without the allowed skew. */
+  readonly expiresAtMs?: number;
 }
 
 /** An action that a rule may allow. */

@@ -18,6 +18,7 @@ export const headerNames: ReadonlySet<string> = new Set([
   "grpc-metadata-token",
   "grpc-metadata-hasleader",
   "origin",
+  "user-agent",
 ]);
 
 const unitsMs: Readonly<Record<string, number>> = {
@@ -42,6 +43,17 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
   const authorization = headers.get("authorization");
   if (authorization === undefined || /^bearer /i.test(authorization)) return authorization;
   return `Bearer ${authorization}`;
+}
+
+/**
+ * Patroni logs in again after any rejected call except a renewal (fixed in its pull request 3580).
+ * An idle primary only renews and watches, so it would lose its lock for good. Its other calls,
+ * including the open watch, therefore get no allowance for clock skew. They make it log in while
+ * its renewals still work.
+ */
+function expiresEarly(headers: RequestHeaders): boolean {
+  const isPatroni = headers.get("user-agent")?.startsWith("Patroni/") === true;
+  return isPatroni && headers.get(":path")?.endsWith("/keepalive") === false;
 }
 
 /** What all calls of a server share. */
@@ -77,6 +89,7 @@ export class NodeCall implements Call {
   readonly #origin: Origin;
   readonly #authorization: string | undefined;
   readonly #isGrpc: boolean;
+  readonly #expiresEarly: boolean;
   /** Set by the server once it has authenticated the call. */
   owner: MemoryClient = null;
   #heldBytes = 0;
@@ -93,6 +106,7 @@ export class NodeCall implements Call {
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
     this.#origin = origin;
     this.#authorization = authorizationOf(headers);
+    this.#expiresEarly = expiresEarly(headers);
     this.#isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
   }
 
@@ -100,10 +114,13 @@ export class NodeCall implements Call {
     const { gate } = this.service;
     const { certificate } = this.#origin;
     if (this.#authorization !== undefined || certificate === null) {
-      return (
+      const identity =
         gate.resume(this.owner ?? this.#findLogin(), this.peer) ??
-        gate.authenticate(this.#authorization, null, this.peer)
-      );
+        gate.authenticate(this.#authorization, null, this.peer);
+      if (this.#expiresEarly && Date.now() >= (identity.expiresAtMs ?? Number.POSITIVE_INFINITY)) {
+        throw new ApiError("TOKEN_EXPIRED", "The token has expired.");
+      }
+      return identity;
     }
     try {
       return gate.authenticateCertificate(certificate, this.peer);

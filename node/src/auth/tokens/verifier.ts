@@ -142,7 +142,8 @@ function verifyToken(
   const about = { subject, issuer: key.issuer, keyName: key.name, notBeforeMs, notAfterMs };
   if (key.issuer === USER_ISSUER && key.keyId !== null) {
     const access = accessOf(rules, USER_ISSUER, subject);
-    return { type: "identity", ...about, ...access, credentialId: key.keyId };
+    const expiresAtMs = notAfterMs - limits.clockSkewSeconds * 1000;
+    return { type: "identity", ...about, ...access, credentialId: key.keyId, expiresAtMs };
   }
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
