@@ -80,6 +80,9 @@ test("two Patronis bootstrap, and fail over while our leader is killed", DEADLIN
       );
       assert.equal((await cluster.client().get("/service/shop/leader"))?.text(), "second");
 
+      // Patroni 3.0.2 exits if the first host that it tries is down.
+      leader.start();
+      await cluster.isReady(leader);
       const again = await startPatroni(site, "first", endpoints);
       const follows = async () => (await again.query("TABLE orders")) === "1\n2";
       await eventually("the old primary follows the new one", follows);

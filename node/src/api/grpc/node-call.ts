@@ -46,7 +46,7 @@ function authorizationOf(headers: RequestHeaders): string | undefined {
 }
 
 /**
- * Patroni logs in again after any rejected call except a renewal (fixed in its pull request 3580).
+ * Patroni logs in again after any rejected call except a renewal (findings/ has a script).
  * An idle primary only renews and watches, so it would lose its lock for good. Its other calls,
  * including the open watch, therefore get no allowance for clock skew. They make it log in while
  * its renewals still work.

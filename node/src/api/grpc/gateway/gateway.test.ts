@@ -5,10 +5,12 @@ import { connect as connectHttp2 } from "node:http2";
 import { json, text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
+import { generatePassword } from "../../../../../client/src/password.ts";
 import { createCa, issueCertificate, validForDays } from "../../../../../local/src/index.ts";
 import { makeServer } from "../../../../testing/api/grpc/etcd.ts";
 import { base64, GatewayClient } from "../../../../testing/api/grpc/gateway.ts";
 import { makeApiWith, until } from "../../../../testing/api/http/api.ts";
+import { makeDirectory } from "../../../../testing/auth/auth.ts";
 import type { CertificateSource } from "../../../tls/index.ts";
 import { PIPELINED_MAX } from "./http1.ts";
 
@@ -166,4 +168,38 @@ test("a shutdown ends streams, finishes requests and closes idle connections", a
   assert.equal(JSON.parse(await watcher.chunk()).error.grpc_code, 14);
   assert.equal(await watcher.chunk(), "");
   await closed;
+});
+
+test("a removed node fails its probes, closes its connections and accepts no more", async () => {
+  await using server = await listen();
+  using client = server.connect();
+  assert.equal((await client.call("GET /health")).health, "true");
+  server.node.phaseNow = "removed";
+  assert.deepEqual(await client.call("GET /health"), { health: "false", reason: "REMOVED" });
+  const { status, headers } = await client.send("kv/range", range).response();
+  assert.deepEqual([status, headers["connection"]], [503, "close"]);
+  using late = server.connect();
+  await assert.rejects(late.call("GET /version"));
+});
+
+test("Patroni's token ends at its expiry, but still renews leases within the skew", async (t) => {
+  using directory = makeDirectory();
+  const { password, hash } = await generatePassword();
+  const grants = [{ prefix: "a", verbs: ["read", "write"] }];
+  const file = JSON.stringify({
+    users: [{ name: "app", passwordHashes: [hash] }],
+    policies: [{ name: "all", match: { iss: "kvcluster-users" }, grants }],
+  });
+  await using server = await listen([`--auth.policiesFile=${directory.write("policies", file)}`]);
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  using other = server.connect();
+  const { token } = await other.call("auth/authenticate", { name: "app", password });
+  const headers = { authorization: token, "user-agent": "Patroni/3.0.2" };
+  using patroni = new GatewayClient(server.address, headers);
+  const statusOf = async (route: string) => (await patroni.send(route, range).response()).status;
+  assert.equal(await statusOf("kv/range"), 200);
+  t.mock.timers.tick(server.config.auth.loginLifetimeMs);
+  assert.deepEqual([await statusOf("kv/range"), await statusOf("lease/keepalive")], [401, 200]);
+  t.mock.timers.tick(server.config.auth.clockSkewMs);
+  assert.equal(await statusOf("lease/keepalive"), 401);
 });
