@@ -64,7 +64,7 @@ test("every message converts in both directions, wherever its bytes are split", 
 });
 
 function split(body: string): string[] {
-  const reader = new JsonReader(1_000, 200);
+  const reader = new JsonReader(1_000, 450);
   return [...Buffer.from(body)].flatMap((byte) => {
     reader.append(Buffer.of(byte));
     return reader.take()?.toString() ?? [];
@@ -77,7 +77,7 @@ test("a body is split into objects, whatever their strings hold", () => {
 });
 
 test("the size, depth and parts of an object are limited before it's parsed", () => {
-  for (const rest of [`"${"a".repeat(1_000)}`, "[".repeat(160), `[${"1,".repeat(200)}`]) {
+  for (const rest of [`"${"a".repeat(1_000)}`, "[".repeat(400), `[${"1,".repeat(450)}`]) {
     assert.throws(() => split(`{"a":${rest}`), /request is too large/);
   }
   assert.throws(() => split(" ".repeat(1_001)), /request is too large/);
