@@ -170,3 +170,15 @@ test("compacted history stays for its grace period, unless space is short", () =
   world.hasSpace = false;
   assert.equal(retainedAt(2250, 30), 30);
 });
+
+test("a long read keeps compacted history for up to 24 grace periods", () => {
+  const { world, housekeeping } = createBench();
+  world.role = "follower";
+  housekeeping.tick();
+  world.state = { ...summaryAt(0), compactRevision: toRevision(10) };
+  for (world.nowMs = 0; world.nowMs <= 24_000; world.nowMs += 500) {
+    housekeeping.tick();
+    assert.equal(world.retained.at(-1), world.nowMs < 24_000 ? 0 : 10);
+    housekeeping.touchHistory(9);
+  }
+});

@@ -85,3 +85,8 @@ export function hasMissedDuplicate({ success, failure }: TxnRequest): boolean {
     ),
   );
 }
+
+/** etcd's Election service loses the code of an error from the KV service. */
+export function rethrowFromEtcd(error: Error): never {
+  throw new Error(error.message.replace(/^2(?=: etcdserver: requested lease not found$)/, "5"));
+}

@@ -47,6 +47,7 @@ class Watcher {
   readonly #call: TestCall<WatchRequest, WatchResponse>;
   #created = Promise.withResolvers<WatchResponse>();
   #hasProgressed = false;
+  readonly #canceled = new Set<bigint>();
 
   constructor(client: GrpcClient) {
     this.#call = client.open("Watch");
@@ -69,12 +70,19 @@ class Watcher {
     return this.byWatch;
   }
 
+  /** etcd reports no progress until its client also cancels a watch that was compacted. */
+  #cancel(watchId: bigint): void {
+    this.#canceled.add(watchId);
+    this.#call.send({ requestUnion: { $case: "cancelRequest", value: { watchId } } });
+  }
+
   async #read(): Promise<void> {
     for (let one = await this.#call.next(); one !== null; one = await this.#call.next()) {
       const { watchId, events, canceled, compactRevision, cancelReason } = one;
       if (one.created) this.#created.resolve(one);
       else if (watchId === -1n) this.#hasProgressed = true;
-      else {
+      else if (!this.#canceled.has(watchId)) {
+        if (canceled) this.#cancel(watchId);
         const end = canceled ? [{ compactRevision, cancelReason }] : [];
         this.byWatch[`${watchId}`] = [...(this.byWatch[`${watchId}`] ?? []), ...events, ...end];
       }
@@ -108,8 +116,8 @@ class Comparison {
   async round(): Promise<void> {
     const watched = this.#node;
     const watchers = [new Watcher(watched), new Watcher(this.#etcd)];
-    const watches = [watchOf("\0", "\0", { prevKv: true })];
-    while (watches.length < 8) watches.push(this.#requests.watch());
+    const watches = [watchOf("\0", "\0", { prevKv: true, watchId: 1n })];
+    while (watches.length < 8) watches.push(this.#requests.watch(100n + BigInt(watches.length)));
     for (const request of watches) {
       const [ours, etcds] = await Promise.all(watchers.map((one) => one.create(request)));
       assertSame(ours, etcds, request);
@@ -197,7 +205,9 @@ class Comparison {
   ): Promise<Methods[M][1] | null> {
     const calls = [
       this.#node.call(method, request),
-      this.#etcd.call(method, forEtcd).then((one) => fromEtcd?.(request, one) ?? one),
+      this.#etcd
+        .call(method, forEtcd)
+        .then((one) => fromEtcd?.(request, one) ?? one, differences.rethrowFromEtcd),
     ] as const;
     const [ours, etcds] = await Promise.all(calls.map((call) => call.then(normalize, String)));
     assertSame(ours, etcds, { method, request, revision: this.#requests.revision });

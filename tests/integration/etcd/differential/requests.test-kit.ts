@@ -105,7 +105,8 @@ export class Requests {
     return { compare: some(2, () => this.#compare()), success: branch(), failure: branch() };
   }
 
-  watch(): WatchRequest {
+  /** Its ID is chosen by the store, or is 1, or is `freeId`. */
+  watch(freeId: bigint): WatchRequest {
     const random = this.#random;
     const start = random.chance(0.5) ? this.someRevision() : 0n;
     const value = {
@@ -115,7 +116,7 @@ export class Requests {
       progressNotify: false,
       filters: random.pick([[], [], [], [0], [1], [0, 1]] as const),
       prevKv: random.chance(0.5),
-      watchId: random.pick([0n, 0n, 0n, 1n, 7n]),
+      watchId: random.pick([0n, 0n, 0n, 1n, freeId]),
       fragment: random.chance(0.2),
     };
     return { requestUnion: { $case: "createRequest", value } };
