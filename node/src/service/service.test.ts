@@ -22,6 +22,7 @@ const page = {
   counts: false,
   delimiter: null,
 };
+const query = { range: { start: key, end: null }, limit: null, keysOnly: false };
 const incarnation = "c".repeat(32);
 const member = { id: 9, incarnation, name: "node-9", role: "learner" } as const;
 const addresses = { peerAddress: "host:5100", clientAddress: "http://host:5000" };
@@ -30,6 +31,13 @@ const addresses = { peerAddress: "host:5100", clientAddress: "http://host:5000" 
 const calls: Readonly<Record<string, (service: Service, caller: Caller) => unknown>> = {
   "keys.get": ({ keys }, caller) => keys.get(caller, { key, ...newest }),
   "keys.range": ({ keys }, caller) => keys.range(caller, page, async () => null),
+  "keys.select": ({ keys }, caller) => keys.select(caller, query, newest),
+  "transactions.runLazily": ({ transactions }, caller) =>
+    transactions.runLazily(
+      caller,
+      { comparisons: [], success: [{ type: "range", ...query }], failure: [] },
+      async () => null,
+    ),
   "keys.write": ({ keys }, caller) =>
     keys.write(caller, { type: "delete", key, condition: always }),
   "keys.putWithTtl": ({ keys }, caller) =>

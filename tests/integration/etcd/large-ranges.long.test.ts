@@ -34,7 +34,7 @@ async function fill(client: GrpcClient): Promise<void> {
 }
 
 test(
-  "a node with 512 MiB lists 250,000 keys in one Range, and deletes them in one revision",
+  "nodes with 512 MiB list 250,000 keys in one Range, and delete them in one revision",
   { timeout: 900_000 },
   onCluster(
     async (cluster, t) => {
@@ -69,6 +69,6 @@ test(
       assert.equal((await step("count in the past", before)).count, BigInt(KEYS));
       assert.ok(peakMiB(node) < MEMORY_MIB, `the peak was ${peakMiB(node)} MiB`);
     },
-    { nodes: 1, servesEtcd: true, environment: environmentWith(MEMORY_MIB) },
+    { servesEtcd: true, environment: environmentWith(MEMORY_MIB) },
   ),
 );

@@ -5,8 +5,8 @@
  */
 import { createServer, type Server } from "node:net";
 
-/** Linux gives 32768 and up to outgoing connections; a node that restarts must find its port. */
-const PORT_MIN = 10_000;
+/** Kubernetes listens up to 10259, and Linux gives 32768 and up to outgoing connections. */
+const PORT_MIN = 10_300;
 const PORT_MAX = 32_000;
 const BLOCK_PORTS = 50;
 const BLOCKS = (PORT_MAX - PORT_MIN) / BLOCK_PORTS;
