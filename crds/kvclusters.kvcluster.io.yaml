@@ -320,8 +320,8 @@ spec:
                 auth:
                   type: object
                   description: Whose tokens are trusted and what they may do. Administrators' tokens (the generated
-                    Secret `NAME-auth`) always work. Changes of policies reach the nodes without a
-                    restart; any other change rolls the pods.
+                    Secret `NAME-auth`) always work. Changes of users and policies reach the nodes
+                    without a restart; any other change rolls the pods.
                   x-kubernetes-validations:
                     - rule: self.policies.all(p, !has(p.claims) || !has(p.claims.issuer) || p.claims.issuer ==
                         'client-certificate' || self.issuers.exists(i, i.issuer == p.claims.issuer))
@@ -382,9 +382,9 @@ spec:
                             minLength: 1
                             maxLength: 512
                             x-kubernetes-validations:
-                              - rule: self != 'kvcluster' && self != 'client-certificate'
-                                message: "choose another issuer: kvcluster is that of administrators' tokens, and client-certificate
-                                  that of certificates"
+                              - rule: "!(self in ['kvcluster', 'client-certificate', 'kvcluster-users'])"
+                                message: "choose another issuer: kvcluster is that of administrators' tokens, client-certificate
+                                  that of certificates, and kvcluster-users that of users"
                           audiences:
                             type: array
                             description: Accepted `aud`; a token needs one of them.
@@ -481,6 +481,40 @@ spec:
                           - name
                           - issuer
                           - audiences
+                    users:
+                      type: array
+                      description: Users. The operator generates the Secret `NAME-user-USER` for each, with the keys
+                        `username` and `password`.
+                      maxItems: 64
+                      default: []
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      items:
+                        type: object
+                        description: A user who logs in with a password. Only policies grant it permissions.
+                        properties:
+                          name:
+                            type: string
+                            description: Name of a user.
+                            minLength: 1
+                            maxLength: 63
+                            x-kubernetes-validations:
+                              - rule: "!format.dns1123Label().validate(self).hasValue()"
+                                message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
+                          passwordGeneration:
+                            type: integer
+                            description: Raise it to generate a new password. Lowering it has no effect.
+                            minimum: 1
+                            maximum: 1000000000
+                            default: 1
+                            format: int32
+                          keepPreviousPassword:
+                            type: boolean
+                            description: Also accept the password before the current one. Set it to false to end a rotation.
+                            default: true
+                        required:
+                          - name
                     policies:
                       type: array
                       description: Who may do what. Without policies, only administrators' tokens work.
@@ -491,10 +525,10 @@ spec:
                         - name
                       items:
                         type: object
-                        description: Grants permissions to service accounts, namespaces, or tokens by claims.
+                        description: Grants permissions to service accounts, namespaces, users, or tokens by claims.
                         x-kubernetes-validations:
-                          - rule: has(self.serviceAccounts) || has(self.namespaces) || has(self.claims)
-                            message: "say who is meant: give at least one of serviceAccounts, namespaces and claims"
+                          - rule: has(self.serviceAccounts) || has(self.namespaces) || has(self.users) || has(self.claims)
+                            message: "say who is meant: give at least one of serviceAccounts, namespaces, users and claims"
                         properties:
                           name:
                             type: string
@@ -541,6 +575,20 @@ spec:
                             items:
                               type: string
                               description: Name of a namespace.
+                              minLength: 1
+                              maxLength: 63
+                              x-kubernetes-validations:
+                                - rule: "!format.dns1123Label().validate(self).hasValue()"
+                                  message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
+                          users:
+                            type: array
+                            description: These users of `auth.users`.
+                            maxItems: 64
+                            minItems: 1
+                            x-kubernetes-list-type: set
+                            items:
+                              type: string
+                              description: Name of a user.
                               minLength: 1
                               maxLength: 63
                               x-kubernetes-validations:
@@ -682,6 +730,7 @@ spec:
                     serviceAccountTokens: true
                     audiences: []
                     issuers: []
+                    users: []
                     policies: []
                     quotas: []
                 encryption:
@@ -1310,6 +1359,12 @@ spec:
                           message: "tokenLifetimeMaxMs must be 0 or at least 600000: the operator and service accounts have
                             tokens that live for minutes"
                       properties:
+                        loginLifetimeMs:
+                          type: integer
+                          description: Lifetime of the token that a user gets for a password. Milliseconds.
+                          minimum: 2000
+                          maximum: 86400000
+                          format: int32
                         tokenLifetimeMaxMs:
                           type: integer
                           description: "Longest lifetime of a token. Tokens that live longer are rejected, also those of
@@ -1592,6 +1647,7 @@ spec:
                   serviceAccountTokens: true
                   audiences: []
                   issuers: []
+                  users: []
                   policies: []
                   quotas: []
                 encryption: {}

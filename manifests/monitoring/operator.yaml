@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 02f3e34e3c5f5430e81460c9213ddef2
+# chart bc54107f2b2f0d110ab66d3287c43436
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

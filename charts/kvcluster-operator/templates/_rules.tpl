@@ -26,7 +26,7 @@ server-side apply needs patch, and create when there is nothing yet.
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]
 # Created: those of a restore or a recovery. Deleted: these, those that do not run, and to free one
-# from a node that is gone.
+# from a node that is gone. Annotated, so that the kubelet refreshes the users in their policies file.
 - apiGroups: [""]
   resources: [pods]
   verbs: [list, watch, create, patch, delete]

@@ -299,7 +299,7 @@ spec:
                           - type: string
                 auth:
                   type: object
-                  description: Whose tokens are trusted and what they may do. Administrators' tokens (the generated Secret `NAME-auth`) always work. Changes of policies reach the nodes without a restart; any other change rolls the pods.
+                  description: Whose tokens are trusted and what they may do. Administrators' tokens (the generated Secret `NAME-auth`) always work. Changes of users and policies reach the nodes without a restart; any other change rolls the pods.
                   x-kubernetes-validations:
                     - rule: self.policies.all(p, !has(p.claims) || !has(p.claims.issuer) || p.claims.issuer == 'client-certificate' || self.issuers.exists(i, i.issuer == p.claims.issuer))
                       message: "claims.issuer must be the issuer of an entry of auth.issuers: add that issuer, or leave claims.issuer out for service-account tokens"
@@ -353,8 +353,8 @@ spec:
                             minLength: 1
                             maxLength: 512
                             x-kubernetes-validations:
-                              - rule: self != 'kvcluster' && self != 'client-certificate'
-                                message: "choose another issuer: kvcluster is that of administrators' tokens, and client-certificate that of certificates"
+                              - rule: "!(self in ['kvcluster', 'client-certificate', 'kvcluster-users'])"
+                                message: "choose another issuer: kvcluster is that of administrators' tokens, client-certificate that of certificates, and kvcluster-users that of users"
                           audiences:
                             type: array
                             description: Accepted `aud`; a token needs one of them.
@@ -449,6 +449,39 @@ spec:
                           - name
                           - issuer
                           - audiences
+                    users:
+                      type: array
+                      description: Users. The operator generates the Secret `NAME-user-USER` for each, with the keys `username` and `password`.
+                      maxItems: 64
+                      default: []
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      items:
+                        type: object
+                        description: A user who logs in with a password. Only policies grant it permissions.
+                        properties:
+                          name:
+                            type: string
+                            description: Name of a user.
+                            minLength: 1
+                            maxLength: 63
+                            x-kubernetes-validations:
+                              - rule: "!format.dns1123Label().validate(self).hasValue()"
+                                message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
+                          passwordGeneration:
+                            type: integer
+                            description: Raise it to generate a new password. Lowering it has no effect.
+                            minimum: 1
+                            maximum: 1000000000
+                            default: 1
+                            format: int32
+                          keepPreviousPassword:
+                            type: boolean
+                            description: Also accept the password before the current one. Set it to false to end a rotation.
+                            default: true
+                        required:
+                          - name
                     policies:
                       type: array
                       description: Who may do what. Without policies, only administrators' tokens work.
@@ -459,10 +492,10 @@ spec:
                         - name
                       items:
                         type: object
-                        description: Grants permissions to service accounts, namespaces, or tokens by claims.
+                        description: Grants permissions to service accounts, namespaces, users, or tokens by claims.
                         x-kubernetes-validations:
-                          - rule: has(self.serviceAccounts) || has(self.namespaces) || has(self.claims)
-                            message: "say who is meant: give at least one of serviceAccounts, namespaces and claims"
+                          - rule: has(self.serviceAccounts) || has(self.namespaces) || has(self.users) || has(self.claims)
+                            message: "say who is meant: give at least one of serviceAccounts, namespaces, users and claims"
                         properties:
                           name:
                             type: string
@@ -508,6 +541,20 @@ spec:
                             items:
                               type: string
                               description: Name of a namespace.
+                              minLength: 1
+                              maxLength: 63
+                              x-kubernetes-validations:
+                                - rule: "!format.dns1123Label().validate(self).hasValue()"
+                                  message: must be lower-case letters, digits and '-', beginning and ending with a letter or digit
+                          users:
+                            type: array
+                            description: These users of `auth.users`.
+                            maxItems: 64
+                            minItems: 1
+                            x-kubernetes-list-type: set
+                            items:
+                              type: string
+                              description: Name of a user.
                               minLength: 1
                               maxLength: 63
                               x-kubernetes-validations:
@@ -643,6 +690,7 @@ spec:
                     serviceAccountTokens: true
                     audiences: []
                     issuers: []
+                    users: []
                     policies: []
                     quotas: []
                 encryption:
@@ -1218,6 +1266,12 @@ spec:
                         - rule: "!has(self.tokenLifetimeMaxMs) || self.tokenLifetimeMaxMs == 0 || self.tokenLifetimeMaxMs >= 600000"
                           message: "tokenLifetimeMaxMs must be 0 or at least 600000: the operator and service accounts have tokens that live for minutes"
                       properties:
+                        loginLifetimeMs:
+                          type: integer
+                          description: Lifetime of the token that a user gets for a password. Milliseconds.
+                          minimum: 2000
+                          maximum: 86400000
+                          format: int32
                         tokenLifetimeMaxMs:
                           type: integer
                           description: "Longest lifetime of a token. Tokens that live longer are rejected, also those of service accounts. 0: no limit. Milliseconds."
@@ -1486,6 +1540,7 @@ spec:
                   serviceAccountTokens: true
                   audiences: []
                   issuers: []
+                  users: []
                   policies: []
                   quotas: []
                 encryption: {}

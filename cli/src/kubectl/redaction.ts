@@ -25,6 +25,7 @@ const patterns: readonly (readonly [RegExp, string])[] = [
   [/\beyJ[\w-]{1,1000}\.[\w-]+(\.[\w-]*)*/g, REMOVED],
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, REMOVED],
   [/\b(Bearer|Basic) +[\w.~+/=-]{8,}/gi, `$1 ${REMOVED}`],
+  [/\$scrypt\$[\w=,$+/]+/g, REMOVED],
   // A name and password, and the signature of a link to a backup.
   [/\b([a-z][a-z0-9+.-]{0,30}:\/\/)([^\s/@"']+|[^\s/@"':]*:[^\s"']{1,200})@/gi, `$1${REMOVED}@`],
   [/\b(https?:\/\/[^\s?"']+)\?[^\s"']+/gi, `$1?${REMOVED}`],

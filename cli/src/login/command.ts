@@ -35,7 +35,7 @@ function registrationOf(name: string, context: Context, flags: LoginFlags): Regi
   assertNamed("--issuer", flags.issuer);
   assertNamed("--client-id", flags.clientId);
   const { issuer = context.issuer, clientId = context.clientId } = flags;
-  if (context.tokenFile !== undefined || context.secretFile !== undefined) {
+  if ((context.tokenFile ?? context.secretFile ?? context.passwordFile) !== undefined) {
     throw new UsageError(
       `the context ${name} has a file with its token; add another one to sign in`,
     );

@@ -23,7 +23,7 @@ const STOPPED = 128 + constants.signals.SIGINT;
 
 /** Flags that say which cluster it is, and who asks. */
 const connectionFlags: ReadonlySet<string> = new Set([
-  ...["context", "endpoints", "reached", "tokenFile", "secretFile", "user"],
+  ...["context", "endpoints", "reached", "tokenFile", "secretFile", "passwordFile", "user"],
   ...["caFile", "certFile", "keyFile"],
 ]);
 

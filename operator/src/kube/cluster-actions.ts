@@ -3,6 +3,7 @@
  * already gone, counts as success.
  */
 import {
+  ACCESS_ANNOTATION,
   type ApplyAction,
   CLUSTER_LABEL,
   childNames,
@@ -38,10 +39,10 @@ import { listObjects } from "./client/page-list.ts";
 import { type Resource, resourceOf, resources } from "./client/resources.ts";
 import { secretObject } from "./secrets/generated-secrets.ts";
 
-/** What is done here. Keys and certificates have files of their own. */
+/** What is done here. Keys, passwords and certificates have files of their own. */
 type OwnAction = Exclude<
   KubeAction,
-  { readonly type: "renewCertificates" | "rotateKey" | "deleteKeys" }
+  { readonly type: "renewCertificates" | "rotateKey" | "deleteKeys" | "updatePassword" }
 >;
 type ActionOf<T extends KubeAction["type"]> = Extract<KubeAction, { readonly type: T }>;
 
@@ -108,6 +109,8 @@ async function change(
       const options = force ? { uid, graceSeconds: 0 } : { uid };
       return await deleteObject(connection, named(resources.pod, action.pod), options);
     }
+    case "refreshAccess":
+      return await markPod(connection, named(resources.pod, action.pod), action.mark);
     case "evictPod":
       return await evictPod(connection, { namespace, name: action.pod }, action.uid);
     case "deleteClaim": {
@@ -132,6 +135,16 @@ async function change(
       const release = { uid: action.uid, owner: resources.kvCluster, metadata: { labels } };
       return await releaseClaim(connection, named(resources.claim, action.claim), release);
     }
+  }
+}
+
+async function markPod(connection: KubeConnection, pod: Target, mark: string): Promise<void> {
+  try {
+    await patchObject(connection, pod, {
+      metadata: { annotations: { [ACCESS_ANNOTATION]: mark } },
+    });
+  } catch (error) {
+    if (!isKubeError(error, "notFound")) throw error;
   }
 }
 

@@ -29,6 +29,7 @@ import { renewCertificates } from "./secrets/certificate-renewal.ts";
 import { secretBytes, secretKeys } from "./secrets/generated-secrets.ts";
 import { changeKeyRing } from "./secrets/key-ring.ts";
 import type { TokenIssuer } from "./secrets/token-issuer.ts";
+import { updatePassword } from "./secrets/user-secrets.ts";
 
 export interface KubePortOptions {
   readonly connection: KubeConnection;
@@ -91,6 +92,12 @@ class ApiServerPort implements KubePort {
     }
     if (action.type === "rotateKey" || action.type === "deleteKeys") {
       return await changeKeyRing(this.#connection, cluster, action);
+    }
+    if (action.type === "updatePassword") {
+      const { namespace, name, uid } = cluster.metadata;
+      const fresh = await this.cluster({ namespace, name }, "fresh");
+      if (fresh?.metadata.uid !== uid || fresh.spec.paused) return;
+      return await updatePassword(this.#connection, fresh, action.user);
     }
     const applied = await execute(this.#connection, cluster, action);
     if (applied === null) return;

@@ -55,6 +55,7 @@ export {
 export { type Mutation, mutationOf } from "./desired/webhook-changes.ts";
 export type { KubeObject, OwnerReference } from "./kube-object.ts";
 export {
+  ACCESS_ANNOTATION,
   API_GROUP,
   API_VERSION,
   CLASS_ANNOTATION,
@@ -84,6 +85,7 @@ export {
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
   TLS_VOLUME,
+  userSecretName,
 } from "./names.ts";
 export type {
   Capabilities,
@@ -97,6 +99,7 @@ export type {
   ObservedClaim,
   ObservedKeyRing,
   ObservedOwnership,
+  ObservedPassword,
   ObservedPod,
   ObservedRecoveryPod,
   ObservedRestorePod,
@@ -124,6 +127,7 @@ export { currentGeneration } from "./plan/recovery/volume-generation.ts";
 export { renewalWants } from "./plan/secrets/certificates.ts";
 export { type Lifetime, planRenewal, type Renewal } from "./plan/secrets/renewal.ts";
 export { type NeededSecret, neededSecrets } from "./plan/secrets/secrets.ts";
+export { passwordChange } from "./plan/secrets/users.ts";
 export { conditionOf } from "./plan/status/condition.ts";
 export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
 export { withFailedAction } from "./plan/status/stalled.ts";

@@ -90,6 +90,14 @@ export const ADMIN_ISSUER = "kvcluster";
 /** `iss` of clients that show a certificate instead of a token. */
 export const CERTIFICATE_ISSUER = "client-certificate";
 
+/** On pods: changed to make the kubelet refresh their policies file (plan/secrets/users.ts). */
+export const ACCESS_ANNOTATION = "kvcluster.io/access";
+
+/** The Secret with a user's password. */
+export function userSecretName(cluster: string, user: string): string {
+  return `${cluster}-user-${user}`;
+}
+
 /** Names of all children of the KVCluster `name`. */
 export interface ChildNames {
   readonly statefulSet: string;

@@ -68,6 +68,8 @@ export interface ObservedPod {
   readonly scheme?: Scheme;
   /** Secret with the certificate that its node shows to clients. Left out: none. */
   readonly certificateSecret?: string;
+  /** Its `ACCESS_ANNOTATION`. */
+  readonly accessMark?: string;
   /** ms since the epoch. */
   readonly createdAt?: number;
 }
@@ -273,6 +275,14 @@ export type ObservedOwnership = Pick<
   "name" | "isOwned" | "hasDeletedOwner" | "lacks"
 >;
 
+/** A user's Secret, without the password. */
+export interface ObservedPassword extends ObservedOwnership {
+  /** The `passwordGeneration` that it was generated for; 0 if it has no usable password. */
+  readonly generation: number;
+  /** The hash of the current password, and that of the previous one if it's kept. */
+  readonly hashes: readonly string[];
+}
+
 /** A CA that clients of a cluster trust. */
 export interface ObservedCa {
   /** Fingerprint. */
@@ -325,6 +335,8 @@ export interface Observed {
   /** What the API server made of children when this process applied them, by the same key. */
   readonly mutations: ReadonlyMap<string, Mutation>;
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
+  /** The Secrets of `spec.auth.users` that exist, by user. `unmanaged`: it isn't ours. */
+  readonly passwords?: ReadonlyMap<string, ObservedPassword | "unmanaged">;
   /**
    * Secrets and volume claims that have the name of one of ours and not our label: `KIND/NAME`.
    * They are in no other list. Claims are checked only on a fresh read.

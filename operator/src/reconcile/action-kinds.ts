@@ -28,6 +28,8 @@ const decidedFresh: ReadonlySet<string> = new Set(["StatefulSet", "PersistentVol
 export function isRepair(action: Action): action is KubeAction {
   switch (action.type) {
     case "createSecret":
+    case "updatePassword":
+    case "refreshAccess":
     case "renewCertificates":
     case "resizeClaim":
     case "setOwned":
@@ -57,6 +59,8 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "setOwned":
     case "deleteChild":
     case "orphanStatefulSet":
+    case "updatePassword":
+    case "refreshAccess":
     case "rotateKey":
     case "deleteKeys":
     case "writeRestoreStatus":

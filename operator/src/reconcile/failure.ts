@@ -52,6 +52,10 @@ export function describeAction(action: Action): string {
       return `create Secret ${action.name}`;
     case "renewCertificates":
       return `renew the certificates: ${action.why}`;
+    case "updatePassword":
+      return `update the Secret of user ${action.user}`;
+    case "refreshAccess":
+      return `refresh the policies file of pod ${action.pod}`;
     case "rotateKey":
       return `rotate the encryption key in Secret ${action.secret}`;
     case "deleteKeys":

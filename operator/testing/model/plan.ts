@@ -20,7 +20,14 @@ export function makeSpec(changes: Partial<KVClusterSpec> = {}): KVClusterSpec {
     bootstrap: {},
     storage: { size: "1Gi", retention: { whenDeleted: "Retain", whenScaled: "Delete" } },
     resources: {},
-    auth: { serviceAccountTokens: true, audiences: [], issuers: [], policies: [], quotas: [] },
+    auth: {
+      serviceAccountTokens: true,
+      audiences: [],
+      issuers: [],
+      users: [],
+      policies: [],
+      quotas: [],
+    },
     encryption: {},
     tls: {
       mode: "Disabled",

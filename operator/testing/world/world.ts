@@ -318,6 +318,8 @@ export class World {
       case "renewCertificates":
         this.certificates.renew(this.cluster, this.now);
         break;
+      case "updatePassword":
+      case "refreshAccess":
       case "rotateKey":
       case "deleteKeys":
         throw new Violation(`no simulation of ${action.type}`);

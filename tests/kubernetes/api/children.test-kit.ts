@@ -156,7 +156,7 @@ export class ChildrenStage {
 
   async execute({ inputs }: Family, actions: readonly KubeAction[]): Promise<void> {
     for (const action of actions) {
-      assert.ok(action.type !== "renewCertificates");
+      assert.ok(action.type !== "renewCertificates" && action.type !== "updatePassword");
       assert.ok(action.type !== "rotateKey" && action.type !== "deleteKeys");
       await execute(this.#connection, inputs.cluster, action);
     }

@@ -38,7 +38,14 @@ test("`spec: {}` is a legal cluster of three nodes with every default", async ()
       annotations: {},
     },
     resources: { requests: { cpu: "100m", memory: "256Mi" } },
-    auth: { serviceAccountTokens: true, audiences: [], issuers: [], policies: [], quotas: [] },
+    auth: {
+      serviceAccountTokens: true,
+      audiences: [],
+      issuers: [],
+      users: [],
+      policies: [],
+      quotas: [],
+    },
     encryption: {},
     tls: {
       acceptPlainHttp: false,

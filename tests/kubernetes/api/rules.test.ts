@@ -124,6 +124,7 @@ const cases: readonly Case[] = [
   [[...issuer, "name"], "kvcluster", "choose another name"],
   [[...issuer, "issuer"], "kvcluster", "choose another issuer"],
   [[...issuer, "issuer"], "client-certificate", "choose another issuer"],
+  [[...issuer, "issuer"], "kvcluster-users", "choose another issuer"],
   [[...issuer, "consoleClientId"], "stranger", "consoleClientId must be one of", issuer],
   [[...issuer, "jwks"], undefined, "give exactly one of publicKey, jwks and jwksUrl", issuer],
   [
@@ -139,6 +140,8 @@ const cases: readonly Case[] = [
   ...nameCases([...policy, "serviceAccounts", 0, "name"]),
   ...labelNameCases([...policy, "serviceAccounts", 1, "namespace"]),
   ...labelNameCases([...policy, "namespaces", 0]),
+  ...labelNameCases([...policy, "users", 0]),
+  ...labelNameCases(["auth", "users", 0, "name"]),
   [policy, { name: "p", grants: onlyNamespaces.grants }, "say who is meant: give at least one of"],
   [[...policy, "claims", "issuer"], "https://nobody.example", "claims.issuer must be", ["auth"]],
   [["auth", "serviceAccountTokens"], false, "these policies need service-account", ["auth"]],

@@ -53,11 +53,13 @@ export const fullSpec: JsonObject = {
         jwksUrl: "https://id.example/keys",
       },
     ],
+    users: [{ name: "patroni", passwordGeneration: 2, keepPreviousPassword: false }],
     policies: [
       {
         name: "app",
         serviceAccounts: [{ name: "app" }, { name: "job", namespace: "batch" }],
         namespaces: ["batch"],
+        users: ["patroni"],
         claims: { issuer: "https://login.example", match: { groups: ["kv-users", "kv-admins"] } },
         grants: [
           { prefix: "app/", verbs: ["read", "write"] },
@@ -133,7 +135,7 @@ export const fullSpec: JsonObject = {
       historyBytesMax: 1_073_741_824,
       oldKeyRetentionMs: 60_000,
     },
-    auth: { tokenLifetimeMaxMs: 86_400_000 },
+    auth: { loginLifetimeMs: 600_000, tokenLifetimeMaxMs: 86_400_000 },
     audit: {
       file: "/var/lib/kvcluster/audit.log",
       whenFull: "block",

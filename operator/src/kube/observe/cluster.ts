@@ -27,6 +27,7 @@ import { type Resource, resources } from "../client/resources.ts";
 import { readCertificates } from "../secrets/certificate-secrets.ts";
 import { observeSecret } from "../secrets/generated-secrets.ts";
 import type { TokenIssuer } from "../secrets/token-issuer.ts";
+import { readPasswords } from "../secrets/user-secrets.ts";
 import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
@@ -84,6 +85,7 @@ export async function observeCluster(
     children: byKindAndName([...raw.children, ...certManager.objects]),
     mutations: parts.mutations.of(cluster.metadata),
     secrets,
+    passwords: await readPasswords(connection, cluster),
     unmanaged: new Set([...unmanaged, ...others.unmanaged, ...unmanagedClaims]),
     configMaps,
     statefulSet,

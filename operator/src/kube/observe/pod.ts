@@ -1,5 +1,6 @@
 /** A live Pod as `plan` sees it: where it is, whether it is ready, and what is wrong with it. */
 import {
+  ACCESS_ANNOTATION,
   NODE_CONTAINER,
   type ObservedPod,
   ordinalOf,
@@ -39,6 +40,7 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     ({ name }) => name === TLS_VOLUME,
   );
   const certificateSecret = textOf(at(certificates, "secret", "secretName"));
+  const accessMark = pod.metadata.annotations?.[ACCESS_ANNOTATION];
   return {
     name,
     ordinal,
@@ -62,6 +64,7 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     image: textOf(named(at(pod, "spec", "containers"))?.["image"]) ?? "",
     ...(pod.metadata.annotations?.[SCHEME_ANNOTATION] === "https" ? { scheme: "https" } : {}),
     ...(certificateSecret === null ? {} : { certificateSecret }),
+    ...(accessMark === undefined ? {} : { accessMark }),
     createdAt: timeOf(creationTimestamp) ?? 0,
   };
 }

@@ -1,7 +1,8 @@
-/** Schema of `spec.auth`: trusted token issuers, policies and quotas. */
+/** Schema of `spec.auth`: trusted token issuers, users, policies and quotas. */
+import { USER_ISSUER } from "@kvcluster/protocol";
 import Type from "typebox";
 import { ADMIN_ISSUER, CERTIFICATE_ISSUER } from "../names.ts";
-import { checked, flag, list, objectName, oneOf, text } from "./fields.ts";
+import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts";
 
 /** Names of the keys that the operator configures itself. */
 const reservedNames = ["admin", "kubernetes", ADMIN_ISSUER];
@@ -51,10 +52,10 @@ const issuer = Type.Object(
       max: 512,
       rules: [
         {
-          rule: `self != '${ADMIN_ISSUER}' && self != '${CERTIFICATE_ISSUER}'`,
+          rule: `!(self in ['${ADMIN_ISSUER}', '${CERTIFICATE_ISSUER}', '${USER_ISSUER}'])`,
           message:
-            `choose another issuer: ${ADMIN_ISSUER} is that of administrators' tokens, and ` +
-            `${CERTIFICATE_ISSUER} that of certificates`,
+            `choose another issuer: ${ADMIN_ISSUER} is that of administrators' tokens, ` +
+            `${CERTIFICATE_ISSUER} that of certificates, and ${USER_ISSUER} that of users`,
         },
       ],
     }),
@@ -189,6 +190,24 @@ const clientLimits = Type.Object(
   },
 );
 
+const userName = text("Name of a user.", { max: 63, rules: [nameRule] });
+
+const user = Type.Object(
+  {
+    name: userName,
+    passwordGeneration: whole("Raise it to generate a new password. Lowering it has no effect.", {
+      min: 1,
+      max: 1_000_000_000,
+      default: 1,
+    }),
+    keepPreviousPassword: flag(
+      "Also accept the password before the current one. Set it to false to end a rotation.",
+      true,
+    ),
+  },
+  { description: "A user who logs in with a password. Only policies grant it permissions." },
+);
+
 const policy = Type.Object(
   {
     name: text("Unique name of the policy, used in logs.", { max: 63, rules: [nameRule] }),
@@ -203,16 +222,27 @@ const policy = Type.Object(
         unique: "value",
       }),
     ),
+    users: Type.Optional(
+      list(userName, {
+        description: "These users of `auth.users`.",
+        min: 1,
+        max: 64,
+        unique: "value",
+      }),
+    ),
     claims: Type.Optional(claims),
     grants: list(grant, { description: "The permissions that they get.", min: 1, max: 64 }),
     limits: Type.Optional(clientLimits),
   },
   {
-    description: "Grants permissions to service accounts, namespaces, or tokens by claims.",
+    description: "Grants permissions to service accounts, namespaces, users, or tokens by claims.",
     ...checked([
       {
-        rule: "has(self.serviceAccounts) || has(self.namespaces) || has(self.claims)",
-        message: "say who is meant: give at least one of serviceAccounts, namespaces and claims",
+        rule:
+          "has(self.serviceAccounts) || has(self.namespaces) || has(self.users) || " +
+          "has(self.claims)",
+        message:
+          "say who is meant: give at least one of serviceAccounts, namespaces, users and claims",
       },
     ]),
   },
@@ -238,6 +268,14 @@ export const authSchema = Type.Object(
       default: [],
       unique: "name",
     }),
+    users: list(user, {
+      description:
+        "Users. The operator generates the Secret `NAME-user-USER` for each, with the keys " +
+        "`username` and `password`.",
+      max: 64,
+      default: [],
+      unique: "name",
+    }),
     policies: list(policy, {
       description: "Who may do what. Without policies, only administrators' tokens work.",
       max: 64,
@@ -255,8 +293,8 @@ export const authSchema = Type.Object(
   {
     description:
       "Whose tokens are trusted and what they may do. Administrators' tokens (the generated " +
-      "Secret `NAME-auth`) always work. Changes of policies reach the nodes without a " +
-      "restart; any other change rolls the pods.",
+      "Secret `NAME-auth`) always work. Changes of users and policies reach the nodes " +
+      "without a restart; any other change rolls the pods.",
     ...checked([
       {
         rule:

@@ -85,6 +85,10 @@ export const settingsSchema = Type.Object(
     auth: Type.Optional(
       Type.Object(
         {
+          loginLifetimeMs: setting(
+            "Lifetime of the token that a user gets for a password. Milliseconds.",
+            { min: 2000, max: 86_400_000 },
+          ),
           tokenLifetimeMaxMs: setting(
             "Longest lifetime of a token. Tokens that live longer are rejected, also those of " +
               "service accounts. 0: no limit. Milliseconds.",

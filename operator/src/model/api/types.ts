@@ -12,6 +12,7 @@ export type KVCluster = DocumentOf<typeof kvClusterSchema>;
 export type KVClusterSpec = KVCluster["spec"];
 export type Retention = KVClusterSpec["storage"]["retention"]["whenDeleted"];
 export type IssuerSpec = KVClusterSpec["auth"]["issuers"][number];
+export type UserSpec = KVClusterSpec["auth"]["users"][number];
 export type PolicySpec = KVClusterSpec["auth"]["policies"][number];
 export type ServiceSpec = KVClusterSpec["service"];
 export type SettingsSpec = NonNullable<KVClusterSpec["settings"]>;

@@ -1,4 +1,5 @@
 /** What decides the children of a KVCluster: nothing else does, least of all our own version. */
+import type { User } from "@kvcluster/protocol";
 import type { KVCluster } from "../api/types.ts";
 import type { Capabilities, IssuerView, OperatorDefaults } from "../observed.ts";
 
@@ -16,6 +17,8 @@ export interface DesiredInputs {
   readonly caCerts?: string;
   /** The annotation of `kubectl rollout restart`. Without it, the pods would restart again. */
   readonly restartedAt?: string | undefined;
+  /** The users that have a password. Default: none. */
+  readonly users?: readonly User[];
   readonly defaults: OperatorDefaults;
   readonly capabilities: Capabilities;
 }

@@ -31,6 +31,10 @@ export type KubeAction =
   | CreateSecretAction
   /** Issues the certificates that `planRenewal` finds due when the action runs. */
   | { readonly type: "renewCertificates"; readonly why: string }
+  /** Makes the change to a user's Secret that `passwordChange` finds due when the action runs. */
+  | { readonly type: "updatePassword"; readonly user: string }
+  /** Sets a pod's `ACCESS_ANNOTATION`. */
+  | { readonly type: "refreshAccess"; readonly pod: string; readonly mark: string }
   /** Adds a key to the key ring and makes it the active one, unless `activeKey` isn't any more. */
   | { readonly type: "rotateKey"; readonly secret: string; readonly activeKey: string }
   /** Deletes keys that nothing needs, unless `activeKey` isn't the active one any more. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { type Curled, type Shell, tokenPath } from "../../harness/pods.test-kit.ts";
 import type { Stage } from "../../harness/stage.test-kit.ts";
 import type { Store } from "../../harness/store.test-kit.ts";
+import { becomes, NotYet } from "../../harness/waiting.test-kit.ts";
 
 export interface Access {
   readonly stage: Stage;
@@ -78,6 +79,31 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     await store.createAccount("second");
     const second = await stage.startShell(store, "second", { serviceAccount: "second" });
     assert.equal((await second.curl("", "/v1/kv/load/colour")).status, 403);
+  },
+
+  "a user logs in with its Secret, and not a minute after its removal": async ({
+    stage,
+    store,
+    app,
+  }) => {
+    const patience = { withinMs: 60_000 };
+    const before = await store.uids();
+    await store.change({ auth: { users: [{ name: "dns" }] } });
+    const path = `/api/v1/namespaces/${store.namespace}/secrets/${store.name}-user-dns`;
+    const secret = await becomes("the Secret exists", () => stage.kube.text(path), patience);
+    const body = JSON.stringify({ name: "dns", password: atob(JSON.parse(secret).data.password) });
+    const curl = `curl -s -o /dev/null -w '%{http_code}' -H content-type:application/json`;
+    const allRespond = async (status: string): Promise<true | NotYet> => {
+      for (const pod of before.keys()) {
+        const { stdout } = await app.type(`${curl} -d '${body}' ${store.podUrl(pod)}/v1/login`);
+        if (stdout !== status) return new NotYet(`${pod}: ${stdout}`);
+      }
+      return true;
+    };
+    await becomes("every node accepts the password", () => allRespond("200"), patience);
+    await store.change({ auth: { users: [] } });
+    await becomes("every node rejects the password", () => allRespond("401"), patience);
+    assert.deepEqual(await store.uids(), before, "no pod was replaced");
   },
 
   "no token, no response; and the kubelet's probes need none": async ({ store, app }) => {

@@ -45,6 +45,7 @@ test("the node accepts the configuration that it is given", () => {
   });
   assert.deepEqual(config.advertise, {
     peerAddress: "store-0.store-peers.shop.svc:5100",
+    etcdAddress: "",
     clientAddress: "https://store-0.store-peers.shop.svc:5000",
   });
   assert.equal(config.keyRingFile, "/etc/kvcluster/secrets/keyring/key-ring.json");

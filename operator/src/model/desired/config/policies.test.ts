@@ -92,11 +92,11 @@ test("while the API server's issuer is unknown, policies for service accounts wa
   assert.deepEqual(granted(auth, accountOf("shop", "web"), unknown), []);
 });
 
-test("the three ways to be meant add up, under names that stay unique", () => {
+test("the four ways to be meant add up, under names that stay unique", () => {
   const map = childOf(inputsWith(fullSpec), "ConfigMap/store-access");
   const file = JSON.parse(String(valueAt(map, "data", "policies.yaml")));
   const names = file.policies.map((entry: { name: string }) => entry.name);
-  assert.deepEqual(names, ["app/service-accounts", "app/namespaces", "app/claims"]);
+  assert.deepEqual(names, ["app/service-accounts", "app/namespaces", "app/users", "app/claims"]);
 });
 
 test("the limits of a policy hold for every client that it names", () => {

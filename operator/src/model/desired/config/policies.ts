@@ -5,7 +5,7 @@
  * The schema allows some policies that a node rejects (node/src/auth/policies/policies.ts). A node
  * doesn't start with such a file, so these policies are omitted and reported.
  */
-import type { Policy, PolicyFile } from "@kvcluster/protocol";
+import { type Policy, type PolicyFile, USER_ISSUER } from "@kvcluster/protocol";
 import type { KVCluster, PolicySpec } from "../../api/types.ts";
 import type { DesiredInputs } from "../inputs.ts";
 
@@ -56,7 +56,7 @@ export function policyErrors({ spec }: KVCluster): readonly string[] {
 }
 
 type Match = Policy["match"];
-type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer">;
+type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer" | "users">;
 
 /** A star at the end of a value matches any rest; in a name it must be a plain star. */
 function literal(name: string): string {
@@ -79,9 +79,9 @@ function serviceAccountMatches(
   ];
 }
 
-/** One policy of the spec is up to three of the file: any of its parts is enough. */
+/** One policy of the spec is up to four of the file: any of its parts is enough. */
 function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | null): Policy[] {
-  const { claims, limits } = spec;
+  const { claims, limits, users } = spec;
   const grants = spec.grants.map(({ prefix, verbs }) => ({ prefix, verbs }));
   const named = (part: string, match: Match): Policy => ({
     name: `${spec.name}/${part}`,
@@ -96,6 +96,7 @@ function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | 
       : serviceAccountMatches(spec, namespace).map(([part, match]) =>
           named(part, { ...match, iss: issuer }),
         )),
+    ...(users === undefined ? [] : [named("users", { sub: users, iss: USER_ISSUER })]),
     ...(claims === undefined || claimsIssuer === null
       ? []
       : [named("claims", { ...claims.match, iss: claimsIssuer })]),
@@ -103,13 +104,14 @@ function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | 
 }
 
 /** Policies for service accounts are left out while the API server's issuer is unknown. */
-export function policyFile({ cluster, issuer }: PolicyInputs): PolicyFile {
+export function policyFile({ cluster, issuer, users = [] }: PolicyInputs): PolicyFile {
   const { metadata, spec } = cluster;
   const issuers = issuer.type === "known" ? issuer.issuers : [];
   const own = issuers.length > 1 ? issuers : (issuers[0] ?? null);
   const quotas = spec.auth.quotas.filter(hasUsablePrefix);
   return {
     ...(quotas.length === 0 ? {} : { quotas }),
+    ...(users.length === 0 ? {} : { users }),
     policies: spec.auth.policies
       .filter((policy) => policyError(policy) === null)
       .flatMap((policy) => policiesOf(policy, metadata.namespace, own)),

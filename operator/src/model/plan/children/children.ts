@@ -26,6 +26,7 @@ import { currentGeneration } from "../recovery/volume-generation.ts";
 import { certManagerErrors, planCertificates } from "../secrets/certificates.ts";
 import { keyRotationErrors, planKeyRotation } from "../secrets/key-rotation.ts";
 import { planSecrets, secretErrors } from "../secrets/secrets.ts";
+import { planAccessRefresh, planPasswords, userErrors, usersToPublish } from "../secrets/users.ts";
 import type { Problem } from "../status/condition.ts";
 import { nameConflicts } from "./name-conflicts.ts";
 import { configMapErrors } from "./named-config-maps.ts";
@@ -47,7 +48,7 @@ export interface ChildrenWants {
 
 export interface ChildrenPlan {
   readonly actions: readonly KubeAction[];
-  /** Actions that only save the status. No condition waits for them. */
+  /** Actions that only set annotations. No condition waits for them. */
   readonly bookkeeping?: readonly KubeAction[];
   /** Errors that only the user can fix. Each message explains how. */
   readonly errors: readonly string[];
@@ -75,7 +76,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const caCerts = caCertsToPublish(observed);
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
-  const inputs = { ...known, ...wants, replicas, restartedAt: restartedAtOf(observed) };
+  const users = usersToPublish(observed);
+  const inputs = { ...known, ...wants, replicas, users, restartedAt: restartedAtOf(observed) };
   // The nodes start when the first one has the backup's data.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
@@ -91,7 +93,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...planRestore(observed, { inputs, state: wants.restore }),
       ...planRecovery(observed, inputs, wants.recovery),
     ],
-    bookkeeping: planSavedStatus(observed),
+    bookkeeping: [...planSavedStatus(observed), ...planAccessRefresh(observed)],
     errors: [
       ...conflicts,
       ...secretErrors(observed),
@@ -99,6 +101,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
       ...keyRotationErrors(observed),
       ...configMapErrors(observed),
       ...issuerErrors(observed),
+      ...userErrors(observed),
       ...policyErrors(cluster),
       ...mountErrors(cluster),
       ...sizeErrors(observed),
@@ -124,6 +127,7 @@ export function planChildren(
     ...planSecrets(observed),
     ...planCertificates(observed),
     ...planKeyRotation(observed),
+    ...planPasswords(observed),
     ...desired.flatMap((object) => planChild(observed, object)),
     ...planRemovals(observed, desired),
     ...planOwnership(observed),

@@ -62,12 +62,14 @@ function generatedSecrets({
   cluster,
   secrets,
   certificates,
+  passwords,
 }: Observed): readonly ObservedOwnership[] {
   return [
     ...neededSecrets(cluster).flatMap(({ name, contents }) =>
       contents === null ? [] : (secrets.get(name) ?? []),
     ),
     ...(certificates?.secrets ?? []),
+    ...Array.from(passwords?.values() ?? []).filter((live) => live !== "unmanaged"),
   ];
 }
 

@@ -1,0 +1,100 @@
+/**
+ * The passwords of `spec.auth.users`. Each user has a Secret with its password and the hashes. The
+ * nodes get only the hashes, in their policies file, so no node waits for these Secrets.
+ */
+import type { User } from "@kvcluster/protocol";
+import type { UserSpec } from "../../api/types.ts";
+import { valueAt } from "../../desired/json.ts";
+import { hashText } from "../../desired/stable-hash.ts";
+import { childNames, userSecretName } from "../../names.ts";
+import type { Observed, ObservedPassword } from "../../observed.ts";
+import type { KubeAction } from "../action.ts";
+
+/** Minimum time between the two marks on a pod. */
+export const SECOND_MARK_MS = 10_000;
+
+/**
+ * Returns what a user's Secret needs, or null. The operator may not delete Secrets. It clears that
+ * of a removed user, so that adding the name again doesn't revive a password that has leaked.
+ *
+ * @param user undefined: it isn't in the spec
+ * @param live undefined: there is no Secret
+ */
+export function passwordChange(
+  user: UserSpec | undefined,
+  live: ObservedPassword | "unmanaged" | undefined,
+): "generate" | "dropPrevious" | "clear" | null {
+  if (live === "unmanaged") return null;
+  if (user === undefined) return live === undefined || live.generation === 0 ? null : "clear";
+  if (live === undefined || live.generation < user.passwordGeneration) return "generate";
+  return live.hashes.length > 1 && !user.keepPreviousPassword ? "dropPrevious" : null;
+}
+
+/** Run these before the policies file is applied: only that file still names removed users. */
+export function planPasswords(observed: Observed): readonly KubeAction[] {
+  const { users } = observed.cluster.spec.auth;
+  const due = users.filter((user) => passwordChange(user, observed.passwords?.get(user.name)));
+  const removed = usersIn(publishedFile(observed)).filter((name) =>
+    users.every((user) => user.name !== name),
+  );
+  return [...due.map(({ name }) => name), ...removed].map((user) => ({
+    type: "updatePassword",
+    user,
+  }));
+}
+
+/** The users for the policies file. Revoking a password doesn't wait for its Secret to change. */
+export function usersToPublish({ cluster, passwords }: Observed): readonly User[] {
+  return cluster.spec.auth.users.flatMap(({ name, passwordGeneration, keepPreviousPassword }) => {
+    const live = passwords?.get(name);
+    if (live === undefined || live === "unmanaged") return [];
+    const current = live.generation < passwordGeneration ? [] : live.hashes.slice(0, 1);
+    const passwordHashes = keepPreviousPassword ? live.hashes : current;
+    return passwordHashes.length === 0 ? [] : [{ name, passwordHashes }];
+  });
+}
+
+/** Why users have no password, with the remedy. */
+export function userErrors({ cluster, passwords }: Observed): readonly string[] {
+  return cluster.spec.auth.users
+    .filter(({ name }) => passwords?.get(name) === "unmanaged")
+    .map(({ name }) => {
+      const secret = userSecretName(cluster.metadata.name, name);
+      return `Secret ${secret} doesn't belong to this KVCluster: delete it, or rename user ${name}`;
+    });
+}
+
+/**
+ * A kubelet refreshes a mounted ConfigMap only every 60 to 90 s, or when the pod changes. A removed
+ * user must lose access sooner, so the operator marks the pods when the file changes: first with
+ * `HASH@TIME`, and later with `HASH`, in case the kubelet's cache still had the old file.
+ */
+export function planAccessRefresh(observed: Observed): readonly KubeAction[] {
+  const { pods, now } = observed;
+  const file = publishedFile(observed);
+  if (usersIn(file).length === 0 && pods.every((pod) => pod.accessMark === undefined)) return [];
+  const wanted = hashText(file);
+  return pods.flatMap(({ name: pod, accessMark = "", deletingUntil }): readonly KubeAction[] => {
+    if (accessMark === wanted || deletingUntil !== null) return [];
+    const [hash, markedAt] = accessMark.split("@");
+    if (hash !== wanted) return [{ type: "refreshAccess", pod, mark: `${wanted}@${now}` }];
+    const isEarly = Math.abs(now - Number(markedAt)) < SECOND_MARK_MS;
+    return isEarly ? [] : [{ type: "refreshAccess", pod, mark: wanted }];
+  });
+}
+
+function publishedFile({ cluster, children }: Observed): string {
+  const live = children.get(`ConfigMap/${childNames(cluster.metadata.name).accessConfigMap}`);
+  return String(valueAt(live, "data", "policies.yaml") ?? "{}");
+}
+
+/** A file that was edited by hand may have anything. It's about to be replaced. */
+function usersIn(file: string): readonly string[] {
+  try {
+    const users = valueAt(JSON.parse(file), "users");
+    const names = Array.isArray(users) ? users.map((user) => String(valueAt(user, "name"))) : [];
+    return names.filter((name) => /^[a-z0-9-]{1,63}$/.test(name));
+  } catch {
+    return [];
+  }
+}
