@@ -37,7 +37,7 @@ function registrationOf(name: string, context: Context, flags: LoginFlags): Regi
   const { issuer = context.issuer, clientId = context.clientId } = flags;
   if ((context.tokenFile ?? context.secretFile ?? context.passwordFile) !== undefined) {
     throw new UsageError(
-      `the context ${name} has a file with its token; add another one to sign in`,
+      `the context ${name} has a file with credentials; add another one to sign in`,
     );
   }
   if (issuer !== undefined && clientId !== undefined) return { issuer, clientId };

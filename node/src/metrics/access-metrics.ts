@@ -103,7 +103,8 @@ export const accessMetrics: readonly PulledMetric[] = [
     ["reason"],
     items(
       "kvcluster_auth_failures_total",
-      "Requests rejected by access control, by reason; verbMissing is 403, the others 401.",
+      "Requests rejected by access control, by reason; verbMissing is 403, loginLimited 429, " +
+        "the others 401.",
       ({ auth }) => [...auth.failures].map(([reason, value]) => ({ labels: { reason }, value })),
     ),
   ),

@@ -35,6 +35,7 @@ import type {
   RulesFilter,
 } from "./authorization.ts";
 import { rejectionOf } from "./kv/writes.ts";
+import type { Clients } from "./limits/clients.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
 import type { ReplicaPort } from "./replica/port.ts";
@@ -94,6 +95,7 @@ export interface GatePorts {
   /** null: nothing is recorded. */
   readonly audit: Audit | null;
   readonly tasks: TaskQueue;
+  readonly clients: Clients;
 }
 
 /** Authenticates and authorizes requests. Rejections are recorded in the audit log. */
@@ -102,13 +104,15 @@ export class Gate {
   readonly #authorizer: Authorizer;
   readonly #audit: Audit | null;
   readonly #tasks: TaskQueue;
+  readonly #clients: Clients;
   /**
    * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
    */
   #reading: LocalReplica | null = null;
   #writing: LocalReplica | null = null;
 
-  constructor(node: NodeService, { authorizer, audit, tasks }: GatePorts) {
+  constructor(node: NodeService, { authorizer, audit, tasks, clients }: GatePorts) {
+    this.#clients = clients;
     this.#tasks = tasks;
     this.#node = node;
     this.#authorizer = authorizer;
@@ -166,8 +170,9 @@ export class Gate {
   }
 
   /**
-   * Exchanges a user's password for a token. It needs no leader. Every attempt is audited.
-   * @throws ApiError LOGIN_FAILED, LIMIT_REACHED, OVERLOADED (the audit log is full)
+   * Exchanges a user's password for a token. It needs no leader. Every attempt is audited, and a
+   * successful one counts against the user's limits like any request.
+   * @throws ApiError LOGIN_FAILED, LIMIT_REACHED, OVERLOADED
    */
   async logIn(request: LoginRequest, peer?: Peer): Promise<LoginResponse & { identity: Identity }> {
     const { address } = actorOf({ identity: null, peer });
@@ -175,6 +180,7 @@ export class Gate {
     try {
       const response = await this.#authorizer.logIn(request, address);
       const identity = this.#authorizer.authenticate(`Bearer ${response.token}`);
+      this.#clients.leave(this.#clients.enter(identity), 0);
       this.#audit?.record({ identity, address }, { action: "login", about: {}, outcome: "OK" });
       return { ...response, identity };
     } catch (error) {

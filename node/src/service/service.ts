@@ -115,11 +115,12 @@ export class Service {
     this.memory = new MemoryBudget(limits);
     this.watchBuffers = new WatchBuffers(this.memory);
     const tasks = this.scheduler.reads;
-    const gate = new Gate(node, { authorizer, audit: ports.audit ?? null, tasks });
-    this.gate = gate;
     const { requestsInFlightMax } = limits;
     const nowMs = (): number => performance.now();
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
+    const audit = ports.audit ?? null;
+    const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients });
+    this.gate = gate;
     this.quotas = new Quotas(ports.usage ?? noUsage);
     const writer = new IdempotentWriter(sealer, tasks, this.quotas);
     this.leases = new Leases(gate, { writer, limits, clients: this.clients, memory: this.memory });

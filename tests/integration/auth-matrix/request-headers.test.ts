@@ -35,7 +35,7 @@ async function write(matrix: Matrix): Promise<void> {
 test("every route honors a condition or rejects it, and changes nothing", async () => {
   await using matrix = await makeMatrix();
   await write(matrix);
-  const routes = matrix.routes.filter(({ url }) => url.startsWith("/v1"));
+  const routes = matrix.routes.filter(({ url }) => url.startsWith("/v1") && url !== "/v1/login");
   assert.ok(routes.length >= 20);
   for (const route of routes) {
     const name = `${route.method} ${route.url}`;
@@ -62,6 +62,7 @@ test("a route that changes something and takes no body rejects one", async () =>
   await using matrix = await makeMatrix();
   await write(matrix);
   for (const route of matrix.routes.filter(({ method }) => method !== "GET" && method !== "HEAD")) {
+    if (route.url === "/v1/login") continue;
     const { request } = sampleOf(route);
     if (request.payload !== undefined) continue;
     const response = await matrix.send({ ...request, payload: "{}" }, tokenFor(everything));

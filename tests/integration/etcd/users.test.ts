@@ -136,6 +136,11 @@ test(
     }
     await client.set("web/a", "2");
     assert.equal((await kv(["get", "web/a", "--password-file", passwordFile], { env })).out, "2");
+    const shell = await kv(["shell", "--password-file", passwordFile], {
+      env,
+      stdin: "get web/a\n",
+    });
+    assert.equal(shell.code, 0, shell.err);
     const log = () => cluster.nodes.map((node) => node.log()).join("");
     await eventually("both outcomes are audited", () =>
       [

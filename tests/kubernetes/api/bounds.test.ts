@@ -176,7 +176,7 @@ test("what is required is missed at its place", async () => {
 
 test("the bounds of numbers are legal themselves", async () => {
   const numbers = all.filter(({ schema }) => schema["type"] === "integer");
-  assert.equal(numbers.length, 30);
+  assert.equal(numbers.length, 32);
   for (const { path, schema, base } of numbers) {
     for (const bound of [schema["minimum"], schema["maximum"]]) {
       const response = await server().tryCreate(put(base, path, bound));

@@ -17,6 +17,7 @@ const REALM = 'Bearer realm="kvcluster"';
 export function challengeFor(code: ErrorCode): string | null {
   switch (code) {
     case "UNAUTHENTICATED":
+    case "LOGIN_FAILED":
       // RFC 6750 §3.1: a request without credentials gets no error attribute.
       return REALM;
     case "TOKEN_INVALID":

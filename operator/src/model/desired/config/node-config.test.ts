@@ -131,7 +131,7 @@ test("settings of the spec reach the node, and their extremes contradict nothing
       historyBytesMax: compaction.historyBytesMax,
       oldKeyRetentionMs: compaction.oldKeyRetentionMs,
     },
-    auth: { tokenLifetimeMaxMs: auth.tokenLifetimeMaxMs },
+    auth: { loginLifetimeMs: auth.loginLifetimeMs, tokenLifetimeMaxMs: auth.tokenLifetimeMaxMs },
     audit: { file: audit.file, whenFull: audit.whenFull, readPrefixes: audit.readPrefixes },
   });
   for (const keyBytesMax of [16, 8192]) {
