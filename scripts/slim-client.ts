@@ -35,6 +35,7 @@ function isPlain(value: unknown): boolean {
 function protocolSource(): string {
   const exports = Object.entries(protocol).flatMap(([name, value]) => {
     if (name.endsWith("Schema")) return [`export * as ${name} from "schema:${name}";`];
+    if (value instanceof RegExp) return [`export const ${name} = ${value};`];
     return isPlain(value) ? [`export const ${name} = ${JSON.stringify(value)};`] : [];
   });
   const index = JSON.stringify(join(root, "protocol/src/index.ts"));

@@ -184,7 +184,8 @@ class LoginTokenSource implements TokenSource {
   }
 }
 
-async function readPassword(auth: PasswordAuth): Promise<string> {
+/** @throws KVClientError CREDENTIALS if the password file can't be read */
+export async function readPassword(auth: PasswordAuth): Promise<string> {
   if ("password" in auth) return auth.password;
   try {
     return new TextDecoder().decode(withoutLineBreak(await readFile(auth.passwordFile)));

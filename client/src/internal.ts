@@ -3,7 +3,7 @@
  *
  * Every run of `kv` loads this, so it must not import the client itself, undici or the schemas.
  */
-export { createTokenSource, withoutLineBreak } from "./credentials.ts";
+export { createTokenSource, readPassword, withoutLineBreak } from "./credentials.ts";
 export { fromBase64, textOf, toBase64 } from "./encoding.ts";
 export { KVClientError, UnknownOutcomeError } from "./errors.ts";
 export { secure } from "./http/secure.ts";

@@ -2,7 +2,7 @@
 import { open, readFile } from "node:fs/promises";
 import { status } from "@grpc/grpc-js";
 import type { TlsSettings } from "@kvcluster/client";
-import { createTokenSource, pause } from "@kvcluster/client/internal";
+import { createTokenSource, pause, readPassword } from "@kvcluster/client/internal";
 import { type Stops, withStops } from "../commands/lock.ts";
 import { UsageError } from "../exit-codes.ts";
 import { Progress } from "../output/progress.ts";
@@ -75,6 +75,9 @@ async function targetOptions(
 ): Promise<EtcdClientOptions> {
   const endpoints = parseUrls(urls, "the target");
   if (toUserFile !== undefined) return { endpoints, tls, user: await readUser(toUserFile) };
+  if (auth !== null && ("password" in auth || "passwordFile" in auth)) {
+    return { endpoints, tls, user: { name: auth.user, password: await readPassword(auth) } };
+  }
   const tokens = createTokenSource(auth);
   return { endpoints, tls, getToken: () => tokens.token() };
 }

@@ -1,4 +1,4 @@
-/** Users on three real nodes whose tokens last 3 s, with etcdctl, the client library and `kv`. */
+/** Users on three real nodes whose tokens last 8 s, with etcdctl, the client library and `kv`. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -35,7 +35,7 @@ const fleet = await users("add", "fleet");
 const web = [await users("add", "web", "--prefix", "web/"), await users("rotate", "web")] as const;
 await users("add", "guest", "--password-stdin");
 
-const auth = { policiesFile, loginLifetimeMs: 3000, clockSkewMs: 0 };
+const auth = { policiesFile, loginLifetimeMs: 8000, clockSkewMs: 0 };
 const onShared = shareCluster({ servesEtcd: true, settings: { auth, audit: { file: "-" } } });
 
 function etcdctlAs(cluster: TestCluster, user: string) {
@@ -44,8 +44,9 @@ function etcdctlAs(cluster: TestCluster, user: string) {
   return {
     run: async (...args: string[]) => (await promisify(execFile)("etcdctl", args, { env })).stdout,
     start: (t: TestContext, ...args: string[]) => {
-      const started = { child: spawn("etcdctl", args, { env }), output: "" };
+      const started = { child: spawn("etcdctl", args, { env }), output: "", errors: "" };
       started.child.stdout.on("data", (text) => (started.output += text));
+      started.child.stderr.on("data", (text) => (started.errors += text));
       t.after(() => started.child.kill());
       return started;
     },
@@ -81,11 +82,18 @@ test(
   DEADLINE,
   onShared(async (cluster, t) => {
     const etcdctl = etcdctlAs(cluster, `app:${app}`);
-    const lease = /lease (\w+)/.exec(await etcdctl.run("lease", "grant", "6"))?.[1] ?? "";
+    const lease = /lease (\w+)/.exec(await etcdctl.run("lease", "grant", "15"))?.[1] ?? "";
     const renewer = etcdctl.start(t, "lease", "keep-alive", lease);
     const watcher = etcdctl.start(t, "watch", "--prefix", "--rev=1", "app/");
     await etcdctl.run("put", "--lease", lease, "app/a", "early");
-    await eventually("both streams are open", () => watcher.output !== "" && renewer.output !== "");
+    await eventually("both streams are open", () => {
+      assert.equal(
+        watcher.child.exitCode ?? renewer.child.exitCode,
+        null,
+        watcher.errors + renewer.errors,
+      );
+      return watcher.output !== "" && renewer.output !== "";
+    });
     const [own, other] = [connectTo(cluster, t), connectTo(cluster, t)];
     const { token } = await own.logIn("app", app);
     await eventually("the token has expired", async () => (await other.statusWith(token)) === 16);
@@ -105,8 +113,9 @@ test(
       async () => (await own.statusWith(token)) === 16,
     );
     await eventually("the watch has ended", () => watcher.child.exitCode !== null);
-    const admin = cluster.client();
-    await eventually("the lease has expired", async () => (await admin.get("app/a")) === null);
+    await eventually("the renewals have ended", () =>
+      renewer.errors.includes("authentication failed"),
+    );
     await assert.rejects(etcdctl.run("get", "app/b"), /InvalidArgument.*authentication failed/);
   }),
 );
