@@ -63,7 +63,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   console: ["client", "protocol"],
   "operator/model": ["protocol"],
   "operator/reconcile": ["protocol", "operator/model"],
-  "operator/kube": ["protocol", "certificates", "operator/model", "operator/reconcile"],
+  "operator/kube": ["protocol", "client", "certificates", "operator/model", "operator/reconcile"],
   "operator/members": ["protocol", "client", "operator/model", "operator/reconcile"],
   "operator/controller": [
     ...["protocol", "operator/model", "operator/reconcile"],

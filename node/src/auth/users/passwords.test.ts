@@ -23,7 +23,7 @@ function makeChecker(...credentials: ReturnType<typeof makeCredential>[]) {
     checker.check({ name: "app", password }, credentials, address);
   const flood = (length: number, start = "") =>
     Promise.all(Array.from({ length }, (_, at) => check(`${start}guess ${at}`)));
-  return { hashed, check, flood };
+  return { hashed, check, flood, credentials };
 }
 
 test("a correct password is hashed once, for any number of logins", async () => {
@@ -75,4 +75,12 @@ test("neither a known tag nor many addresses lift the limits", async () => {
   assert.equal((await flood(QUEUED_PER_ADDRESS_MAX + 2, credential.password)).at(-1), "limited");
   const spread = Array.from({ length: QUEUED_MAX + 1 }, (_, at) => check(`${at}`, `${at}`));
   assert.equal((await Promise.all(spread)).at(-1), "limited");
+});
+
+test("a wrong password is checked again only after the user's passwords have changed", async () => {
+  const { hashed, check, credentials } = makeChecker(makeCredential());
+  assert.deepEqual([await check("next"), await check("next")], ["wrong", "wrong"]);
+  assert.equal(hashed.length, 2);
+  credentials.push(makeCredential("next"));
+  assert.equal(await check("next"), credentials[1]);
 });

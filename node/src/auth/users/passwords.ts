@@ -2,8 +2,8 @@
  * Checks passwords. One scrypt runs at a time, so logins take one thread of the pool and 16 MiB.
  * A correct password is hashed only once: etcd's Go client logs in again for every stream.
  *
- * Attempts wait in a queue that serves client addresses in turn, and that pauses after each
- * failure. No failure counts against a user, so an attacker can't lock an account. But an attacker
+ * Attempts wait in a queue that serves client addresses in turn, and that pauses after
+ * failures. No failure counts against a user, so an attacker can't lock an account. But an attacker
  * behind the same proxy can fill the queue. A generated password therefore skips it. The node
  * recognizes one by its tag, which only a reader of the password or of its hash knows, and the rest
  * of it is too long to guess. A chosen password waits even if it's cached, or a fast response would
@@ -22,8 +22,12 @@ export const QUEUED_MAX = 256;
 export const QUEUED_PER_ADDRESS_MAX = 32;
 /** An attempt that has waited this long is rejected without a check. */
 const QUEUED_MS_MAX = 4000;
-/** The pause after a failure, as a multiple of its duration. Failures get a quarter of a core. */
-const PAUSE_FACTOR = 3;
+/** A failure is charged this multiple of its duration, so failures get a quarter of a core. */
+const PAUSE_FACTOR = 4;
+/** Pauses are skipped up to this total, so that occasional failures are reported at once. */
+const BURST_MS = 4000;
+/** The delay for a password that is known to be wrong. Clients retry without a pause. */
+const REPEATED_FAILURE_MS = 100;
 /** More than the policies file can have. */
 const CACHED_MAX = 4096;
 
@@ -53,11 +57,21 @@ function hasTag(password: string, { salt }: Credential): boolean {
   return tag.length === tagBytes && timingSafeEqual(tag, salt.subarray(0, tagBytes));
 }
 
+/** A wrong password can become correct when the user's credentials change. */
+function failureKey({ digest, credentials }: Attempt): string {
+  return [digest, ...credentials.map(({ id }) => id)].join();
+}
+
 export class PasswordChecker {
   readonly #derive: typeof deriveKey;
   readonly #digestKey = randomBytes(32);
   /** The digest of the correct password, by credential ID. */
   readonly #verified = new LRUCache<string, string>({ max: CACHED_MAX });
+  /**
+   * Attempts that have failed. Clients with an outdated password repeat it, and would fill the
+   * queue until others saw a timeout instead of their error.
+   */
+  readonly #failed = new LRUCache<string, true>({ max: CACHED_MAX });
   /** Checks in progress, by digest. Concurrent logins with one password share a check. */
   readonly #pending = new Map<string, Promise<PasswordCheck>>();
   /** IDs of the credentials for which an attempt is skipping the queue, or did so and failed. */
@@ -66,7 +80,8 @@ export class PasswordChecker {
   readonly #queue = new Semaphore(1);
   /** The address of each attempt in the queue. */
   readonly #queued: string[] = [];
-  #pause: Promise<void> = Promise.resolve();
+  /** When the pauses for all failures so far would end, in monotonic ms. */
+  #pausesEndMs = 0;
 
   /** @param derive scrypt by default */
   constructor(derive: typeof deriveKey = deriveKey) {
@@ -94,6 +109,7 @@ export class PasswordChecker {
   }
 
   async #check(attempt: Attempt, address: string): Promise<PasswordCheck> {
+    if (this.#failed.has(failureKey(attempt))) return await sleep(REPEATED_FAILURE_MS, "wrong");
     const tagged = attempt.credentials.find((one) => hasTag(attempt.password, one));
     if (tagged === undefined) return await this.#enqueue(attempt, address);
     if (this.#verified.get(tagged.id) === attempt.digest) return tagged;
@@ -111,8 +127,11 @@ export class PasswordChecker {
     this.#queued.push(address);
     try {
       return await this.#queue.run({ issuer: "", subject: address }, NO_DEADLINE, async () => {
-        await this.#pause;
-        return performance.now() < endsAtMs ? await this.#tryAll(attempt) : "limited";
+        const pauseMs = Math.min(this.#pausesEndMs - BURST_MS, endsAtMs) - performance.now();
+        if (pauseMs > 0) await sleep(pauseMs);
+        return Math.max(performance.now(), this.#pausesEndMs - BURST_MS) < endsAtMs
+          ? await this.#tryAll(attempt)
+          : "limited";
       });
     } finally {
       this.#queued.splice(this.#queued.indexOf(address), 1);
@@ -130,7 +149,8 @@ export class PasswordChecker {
       if (credential !== undefined && isCorrect) return credential;
       spentMs += durationMs;
     }
-    this.#pause = sleep(Math.min(PAUSE_FACTOR * spentMs, QUEUED_MS_MAX / 2));
+    this.#pausesEndMs = Math.max(this.#pausesEndMs, performance.now()) + PAUSE_FACTOR * spentMs;
+    this.#failed.set(failureKey(attempt), true);
     return "wrong";
   }
 
