@@ -17,6 +17,7 @@ import {
   TxnResponse,
 } from "@kvcluster/protocol/etcd";
 import {
+  type Caller,
   type ClientComparison,
   type ClientOperation,
   type ClientTransaction,
@@ -202,13 +203,25 @@ function isSerializable({ success, failure }: TxnRequest): boolean {
   return success.length + failure.length > 0 && [...success, ...failure].every(isStaleRead);
 }
 
+function deletesRange(operation: ClientOperation): boolean {
+  if (operation.type === "delete") return operation.range.end !== null;
+  if (operation.type !== "transaction") return false;
+  return operation.success.some(deletesRange) || operation.failure.some(deletesRange);
+}
+
+/** A range delete can take longer than the default deadline. */
+function callerFor(operation: ClientOperation, call: Call): Caller {
+  const caller = callerOf(call);
+  return deletesRange(operation) ? { ...caller, deadlineMs: call.longDeadlineMs } : caller;
+}
+
 /** Runs one operation as a transaction, and encodes its own response message. */
 function run(
   operation: ClientOperation,
   call: Call,
   stale: StaleLimit | null = null,
 ): Promise<LargeResponse> {
-  const caller = callerOf(call);
+  const caller = callerFor(operation, call);
   const position = call.service.gate.positionFor(caller);
   const isWhole = operation.type === "transaction";
   const transaction = isWhole ? operation : { comparisons: [], success: [operation], failure: [] };
@@ -247,11 +260,10 @@ async function deleteRange(
   call: Call,
 ): Promise<DeleteRangeResponse | LargeResponse> {
   const range = toRange(key, rangeEnd);
-  if (prevKv || isEmpty(range)) {
-    return await run({ type: "delete", range, returnsPrevious: prevKv }, call);
-  }
+  const operation = { type: "delete", range, returnsPrevious: prevKv } as const;
+  if (prevKv || isEmpty(range)) return await run(operation, call);
   const { gate, keys } = call.service;
-  const caller = callerOf(call);
+  const caller = callerFor(operation, call);
   const position = gate.positionFor(caller);
   const { start, end } = range;
   const { revision, count } = await (end === null

@@ -86,6 +86,7 @@ export class NodeCall implements Call {
   readonly client: Client;
   readonly needsLeader: boolean;
   readonly deadlineMs: number;
+  readonly longDeadlineMs: number;
   readonly #origin: Origin;
   readonly #authorization: string | undefined;
   readonly #isGrpc: boolean;
@@ -104,6 +105,7 @@ export class NodeCall implements Call {
     this.needsLeader =
       (headers.get("hasleader") ?? headers.get("grpc-metadata-hasleader")) === "true";
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
+    this.longDeadlineMs = askedMs === null ? requestMaxMs : this.deadlineMs;
     this.#origin = origin;
     this.#authorization = authorizationOf(headers);
     this.#expiresEarly = expiresEarly(headers);

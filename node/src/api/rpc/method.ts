@@ -53,6 +53,8 @@ export interface Call {
   readonly needsLeader: boolean;
   /** The timeout of each request of the call. */
   readonly deadlineMs: number;
+  /** The same for a request that can take long: the maximum, unless the client has set one. */
+  readonly longDeadlineMs: number;
   readonly client: Client;
   /** The client that the memory of this call is charged to. */
   readonly owner: MemoryClient;
