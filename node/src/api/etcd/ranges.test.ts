@@ -12,6 +12,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "@kvcluster/protocol/etcd";
+import { Empty, ImportRequest } from "@kvcluster/protocol/etcd-import";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { bytes, deleteOf, putOf, rangeOf } from "../../../testing/api/grpc/requests.ts";
 import { until } from "../../../testing/api/http/api.ts";
@@ -114,4 +115,82 @@ test("a node that serves every third page of a list counts each key at most twic
   const counted = pages.reduce((sum, page) => sum + (page?.type === "page" ? page.count : 0), 0);
   assert.ok(counted <= 2 * keys.length, `${counted} keys were counted`);
   assert.equal(await countFrom(7), keys.length - 7, "another client is further behind");
+});
+
+test("a count during an import doesn't affect later counts of that revision", async () => {
+  await using etcd = await makeEtcd();
+  let sequence = 0n;
+  const apply = (step: ImportRequest["step"]) => {
+    sequence += 1n;
+    const call = etcd.call("kvclusterpb.Import/Apply", [ImportRequest, Empty]);
+    return etcd.ask(call, { run: "run", sequence, step });
+  };
+  const record = { value: bytes(""), createRevision: 5n, modRevision: 5n, version: 1n, lease: 0n };
+  const kvs = keys.map((key) => ({ ...record, key: bytes(key) }));
+  await apply({ $case: "begin", value: "etcd" });
+  await apply({ $case: "rebase", value: 9n });
+  await apply({ $case: "load", value: { kvs: kvs.slice(0, 50) } });
+  assert.equal((await list(etcd, { countOnly: true })).count, 50n);
+  await apply({ $case: "load", value: { kvs: kvs.slice(50) } });
+  await apply({ $case: "finish", value: {} });
+  assert.equal((await list(etcd, { countOnly: true })).count, 200n);
+});
+
+test("a long count doesn't block other ranges", async (t) => {
+  await using etcd = await filled();
+  const { reader } = etcd.node.memory;
+  const scan = reader.scan.bind(reader);
+  let other: RangeResponse | undefined;
+  t.mock.method(reader, "scan", async (request: Parameters<typeof scan>[0]) => {
+    if (request.countMax > 0) {
+      assert.equal(etcd.service.memory.pages.inUse, 0);
+      other = await list(etcd, { sortTarget: Target.CREATE, limit: 1n });
+    }
+    return await scan(request);
+  });
+  assert.equal((await list(etcd, { countOnly: true })).count, 200n);
+  assert.equal(other?.kvs.length, 1);
+});
+
+/** Keys without values that take most of the memory of one sort. */
+async function withSmallKeys(): Promise<TestEtcd> {
+  const flags = [`--limits.memoryBudgetBytes=${2 * BUDGET_BYTES}`, "--limits.pageItemsMax=600"];
+  const etcd = await makeEtcd(...flags, "--timeouts.requestDefaultMs=30000");
+  for (let part = 0; part < 12; part += 1) {
+    const puts = keys.slice(100).map((key) => put(`${key}/${part}`, ""));
+    await transact(etcd, puts);
+  }
+  return etcd;
+}
+
+test("concurrent sorts queue for memory instead of reading their ranges many times", async (t) => {
+  await using etcd = await withSmallKeys();
+  const scans = t.mock.method(etcd.node.memory.reader, "scan").mock;
+  const sorts = Array.from({ length: 30 }, () => list(etcd, { sortTarget: Target.CREATE }));
+  for (const { kvs } of await Promise.all(sorts)) assert.equal(kvs.length, 1200);
+  const passes = scans.callCount() / 2 / sorts.length;
+  assert.ok(passes <= 4, `${passes} passes for each sort`);
+});
+
+test("a sort that lacks memory only because of other requests can be retried", async () => {
+  await using etcd = await withSmallKeys();
+  const { transactions } = etcd.service.memory;
+  transactions.overdraw(null, BUDGET_BYTES);
+  // These use up what is set aside for light clients.
+  for (const subject of keys) transactions.overdraw({ issuer: "", subject }, 1024);
+  await assert.rejects(list(etcd, { sortTarget: Target.CREATE }), /too many requests/);
+});
+
+test("a committed delete waits for the memory of its response", async (t) => {
+  await using etcd = await filled();
+  const { responses } = etcd.service.memory;
+  const other = { issuer: "", subject: "other" };
+  responses.overdraw(other, BUDGET_BYTES);
+  const scans = t.mock.method(etcd.node.memory.reader, "scan").mock;
+  const call = etcd.call("etcdserverpb.KV/DeleteRange", [DeleteRangeRequest, DeleteRangeResponse]);
+  const [{ prevKvs }] = await Promise.all([
+    etcd.ask(call, deleteOf("k/", "k/010", true)),
+    until(() => scans.callCount() > 2).then(() => responses.release(other, BUDGET_BYTES)),
+  ]);
+  assert.deepEqual(keysOf(prevKvs), keys.slice(0, 10));
 });

@@ -174,7 +174,8 @@ export class ReadView {
   }
 
   async #nameOf(end: Uint8Array): Promise<string> {
-    return `${await this.revision()} ${Buffer.from(end).toString("latin1")}`;
+    const { importSteps } = await this.reader.replica.summary();
+    return `${importSteps} ${await this.revision()} ${Buffer.from(end).toString("latin1")}`;
   }
 
   async #countAll(start: Uint8Array, end: Uint8Array): Promise<number> {
@@ -189,7 +190,8 @@ export class ReadView {
   ): Promise<T> {
     const { replica, client, waitMs } = this.reader;
     const bytesMax = Math.min(PAGE_BYTES_MAX, this.ports.limits.pageBytesMax);
-    return await this.ports.memory.pages.run(client, waitMs, async () => {
+    const { pages, counts } = this.ports.memory;
+    return await (request.countMax > 0 ? counts : pages).run(client, waitMs, async () => {
       // Hundreds of short ranges must not block the event loop.
       await nextTurn();
       const at = { revision: this.#revision, window: this.#window };

@@ -120,25 +120,40 @@ export class Selection {
     const limit = this.query.limit ?? Number.POSITIVE_INFINITY;
     const scan = { range, keysOnly: this.query.keysOnly && order.target !== "value" };
     let after: Row | undefined;
+    let wasStarved = false;
     for (let pass = 1, returned = 0; ; pass += 1) {
       using run = new SortedRun(this.#view, { order, after, limit: limit - returned });
       let [keys, matches] = [0, 0];
-      yield* await this.#scan(scan, (rows) => {
+      const search = await this.#scan(scan, (rows) => {
         const matching = filter ? rows.filter(({ metadata }) => filter(metadata)) : rows;
         keys += rows.length;
         matches += matching.length;
         run.add(matching);
         return format([]);
       });
+      if (pass === 1) yield* search;
+      else await this.#runAlone(search);
+      wasStarved ||= run.isStarved;
       this.count = keys;
       this.more = matches > limit;
       after = run.last;
       returned += run.size;
       const left = Math.min(matches, limit) - returned;
-      if (left > 0 && pass === SORT_PASSES_MAX) throw tooLargeToSort();
+      if (left > 0 && pass === SORT_PASSES_MAX) throw tooLargeToSort(wasStarved);
       while (run.size > 0) yield await this.#view.ports.tasks.run(() => format(run.takePage()));
       if (left === 0) return;
     }
+  }
+
+  /**
+   * Sorts that shared the memory would each need many passes. This yields nothing, so a slow client
+   * can't hold up the queue.
+   */
+  #runAlone(search: AsyncIterable<unknown>): Promise<void> {
+    const { client, waitMs } = this.#view.reader;
+    return this.#view.ports.memory.sorts.run(client, waitMs, async () => {
+      for await (const _ of search);
+    });
   }
 
   async #scan<T>(scan: Scan, visit: Visit<T>): Promise<AsyncGenerator<T, void, void>> {
@@ -149,7 +164,8 @@ export class Selection {
   }
 }
 
-function tooLargeToSort(): ApiError {
+function tooLargeToSort(wasStarved: boolean): ApiError {
+  if (wasStarved) return new ApiError("OVERLOADED", "other requests hold the memory for sorting");
   const remedy = "read it in key order, or give the node more memory";
   return new ApiError("RANGE_TOO_LARGE", `the range is too large to sort: ${remedy}`);
 }
@@ -214,6 +230,8 @@ interface RunBounds {
 
 /** The first rows of an order: up to a limit, and as many as the memory budget allows. */
 class SortedRun implements Disposable {
+  /** Whether it dropped rows because other requests held the memory. */
+  isStarved = false;
   readonly #view: ReadView;
   readonly #bounds: RunBounds;
   readonly #compare: (one: Row, other: Row) => number;
@@ -284,7 +302,10 @@ class SortedRun implements Disposable {
     const request = [this.#view.reader.client, missingBytes, this.#reservedBytes] as const;
     if (this.size === 1) memory.transactions.reserve(...request);
     else if (this.#bytes > limits.memoryBudgetBytes / SORT_BUDGET_DIVISOR) return false;
-    else if (!memory.transactions.tryReserve(...request)) return false;
+    else if (!memory.transactions.tryReserve(...request)) {
+      this.isStarved = true;
+      return false;
+    }
     this.#reservedBytes += missingBytes;
     return true;
   }

@@ -384,7 +384,7 @@ export class Transactions {
     return { result, isRepeated: true };
   }
 
-  #respond<T>(
+  async #respond<T>(
     call: Call,
     { request, decision }: { readonly request: ClientTransaction; readonly decision: Decision },
     responder: Responder<T>,
@@ -394,11 +394,21 @@ export class Transactions {
     // an error instead leaves its key in the lock's queue. Admission bounds how many wait here.
     const endsAtMs = Number.POSITIVE_INFINITY;
     const before = toRevision(changes > 0 ? revision - 1 : revision);
-    return this.#evaluate({ ...call, endsAtMs }, before, async (evaluation, collector) => {
+    const respond = async (evaluation: Evaluation, collector: Collector): Promise<T> => {
       const path = await evaluation.pathOf(request, succeeded);
       const outcome = await evaluation.resultsOf(path, changes);
       return await responder.respond({ revision, ...outcome }, collector);
-    });
+    };
+    for (let waitMs = BACKOFF_MS_MAX; ; waitMs *= 2) {
+      try {
+        return await this.#evaluate({ ...call, endsAtMs }, before, respond);
+      } catch (error) {
+        const mayWait = changes > 0 && performance.now() < call.endsAtMs;
+        if (!(mayWait && isOverloaded(error))) throw error;
+      }
+      // Other responses hold the memory until their clients have read them.
+      await sleep(Math.max(0, Math.min(Math.random() * waitMs, call.endsAtMs - performance.now())));
+    }
   }
 
   /** Runs `use` at a revision (null: the latest). If memory is short, it queues and runs again. */
@@ -416,7 +426,7 @@ export class Transactions {
     try {
       return await run(false);
     } catch (error) {
-      if (!(error instanceof ApiError && error.code === "OVERLOADED")) throw error;
+      if (!isOverloaded(error)) throw error;
       return await this.#overflow.run(reader.client, endsAtMs - performance.now(), () => run(true));
     }
   }
@@ -424,6 +434,10 @@ export class Transactions {
 
 const LEASE_DENIED = { type: "reject", code: "LEASE_NOT_FOUND" } as const;
 const UNEXPECTED_PUT = { type: "reject", code: "CONFLICT" } as const;
+
+function isOverloaded(error: unknown): boolean {
+  return error instanceof ApiError && error.code === "OVERLOADED";
+}
 
 function lookUp<K, V>(prepared: ReadonlyMap<K, V>, part: K): V {
   const value = prepared.get(part);

@@ -237,6 +237,10 @@ export class MemoryBudget {
   readonly transactions: MemoryKind;
   /** Lists and range reads take a slot here while they build a page. */
   readonly pages: Semaphore;
+  /** A count reads a whole range at once but keeps no rows, so it must not hold up pages. */
+  readonly counts: Semaphore;
+  /** Sorts that didn't fit in memory take this slot for each further pass over their range. */
+  readonly sorts: Semaphore = new Semaphore(1);
   readonly #pageBytes: number;
   readonly #pageShareBytes: number;
   readonly #pools: Pool[] = [];
@@ -245,7 +249,9 @@ export class MemoryBudget {
     const partBytes = Math.floor(limits.memoryBudgetBytes / PARTS);
     this.#pageBytes = PAGE_COPIES * limits.pageBytesMax;
     this.#pageShareBytes = PAGE_PARTS * partBytes;
-    this.pages = new Semaphore(Math.max(1, Math.floor(this.#pageShareBytes / this.#pageBytes)));
+    const slots = Math.max(1, Math.floor(this.#pageShareBytes / this.#pageBytes));
+    this.pages = new Semaphore(slots);
+    this.counts = new Semaphore(slots);
     const spare = { bytes: limits.memoryBudgetBytes - this.#pageShareBytes };
     const createPool = (kind: keyof typeof SHARES): Pool => {
       const pool = new Pool(kind, partBytes, spare);

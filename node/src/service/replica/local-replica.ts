@@ -90,8 +90,8 @@ export class LocalReplica implements ReplicaPort {
   }
 
   async summary(): Promise<ReplicaSummary> {
-    const { revision, compactRevision, leases } = this.driver.status().state;
-    return { revision, compactRevision, leases };
+    const { revision, compactRevision, leases, settings } = this.driver.status().state;
+    return { revision, compactRevision, leases, importSteps: settings.import?.sequence ?? 0 };
   }
 
   async getLeases(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {

@@ -67,7 +67,11 @@ export interface CurrentRecords {
 }
 
 /** The latest and the oldest readable revision of a replica, and its number of leases. */
-export type ReplicaSummary = Pick<StateSummary, "revision" | "compactRevision" | "leases">;
+export interface ReplicaSummary
+  extends Pick<StateSummary, "revision" | "compactRevision" | "leases"> {
+  /** The number of applied import steps. A step can change keys without a new revision. */
+  readonly importSteps: number;
+}
 
 /**
  * One replica of the Raft group that owns the keys of a request.
