@@ -17,8 +17,8 @@ export interface LaunchSettings {
   readonly recovers: boolean;
   /** TLS for clients. */
   readonly isSecure: boolean;
-  /** Show the sample operations even though the store isn't new. */
-  readonly showsSamples: boolean;
+  /** Whether to run the sample operations. null: at the first start without a terminal. */
+  readonly showsSamples: boolean | null;
 }
 
 export const NODES_DEFAULT = 3;
@@ -36,7 +36,7 @@ const variables = {
   RESTORE: "backup file to restore into a new cluster; KV_DATA must not have a cluster",
   RECOVER: "1: after a loss of quorum, start a new cluster from the most up-to-date survivor",
   TLS: "1: clients use TLS, with generated certificates (default 0: plain HTTP)",
-  SAMPLES: "1: show the sample operations again, not only at the first start",
+  SAMPLES: "1: run the sample operations; 0: never, so that a new store stays unwritten",
 } as const;
 
 export type LaunchVariable = keyof typeof variables;
@@ -81,7 +81,7 @@ export function readLaunchSettings(env: Environment, cwd: string): LaunchSetting
     restoreFile: restoreFile === "" ? null : resolve(cwd, restoreFile),
     recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,
-    showsSamples: readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1,
+    showsSamples: env["SAMPLES"] ? readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1 : null,
   };
 }
 

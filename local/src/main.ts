@@ -69,7 +69,7 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
   print(`Started ${count} and a load balancer in ${seconds} s. ${found}.`);
   // A person at a terminal tries it with the console, or the commands that stay on the screen.
   const isFirst = launcher.isNew && screen === null;
-  if (isFirst || settings.showsSamples) await showSamples(launcher);
+  if (settings.showsSamples ?? isFirst) await showSamples(launcher);
   if (screen !== null) return;
   const { nodes, token } = launcher;
   for (const line of describeCluster({ ...partsOf(launcher, settings), nodes, token })) print(line);

@@ -40,9 +40,9 @@ test("what is cut off, damaged or nested too deep is no message", () => {
     success: [{ request: { $case: "requestTxn", value: inner } }],
   });
   let deep: TxnRequest = { compare: [], success: [], failure: [] };
-  for (let depth = 0; depth < 60; depth += 1) deep = nest(deep);
+  for (let depth = 0; depth < 140; depth += 1) deep = nest(deep);
   const wire = TxnRequest.encode(deep);
-  assert.throws(() => TxnRequest.decode(wire), /more than 100 deep/);
+  assert.throws(() => TxnRequest.decode(wire), /more than 264 deep/);
 });
 
 test("a message with more parts than its reader allows is rejected", () => {

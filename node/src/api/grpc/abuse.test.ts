@@ -139,8 +139,11 @@ test("unread responses stay within the memory budget", async () => {
   await using etcd = await makeEtcd(
     "--limits.memoryBudgetBytes=4194304",
     "--timeouts.shutdownGraceMs=0",
+    "--timeouts.requestDefaultMs=1000",
   );
   await put(etcd, "a", "1".repeat(500_000));
+  const value = { ...PutRequest.decode(bytes("")), key: bytes("z") };
+  const write = { request: { $case: "requestPut", value } } as const;
   const read = { request: { $case: "requestRange", value: rangeOf("a") } } as const;
   const unreadResponses = Array.from({ length: 5 }, () => [
     etcd
@@ -149,7 +152,7 @@ test("unread responses stay within the memory budget", async () => {
       .end(),
     etcd
       .call(`${KV}/Txn`, [TxnRequest, TxnResponse])
-      .send({ compare: [], success: [read], failure: [] })
+      .send({ compare: [], success: [read, write], failure: [] })
       .end(),
   ]).flat();
   const rejected = new Set<number>();

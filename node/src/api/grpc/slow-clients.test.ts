@@ -67,14 +67,14 @@ test("what a node has sent before it ends arrives, and its clients go elsewhere"
   await closed;
 });
 
-test("nothing is read for a client that has left", async (t) => {
+test("nothing is read for a client that has left", BOUNDED, async (t) => {
   await using etcd = await makeEtcd(
     "--limits.pageItemsMax=1",
     "--limits.pageItemsDefault=1",
     "--timeouts.shutdownGraceMs=0",
   );
   for (const key of "abcdefghij") await put(etcd, key, "1".repeat(100_000));
-  const pages = t.mock.method(etcd.service.keys, "range").mock;
+  const pages = t.mock.method(etcd.node.memory.reader, "scan").mock;
   const call = etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]);
   call.send(rangeOf("a", { rangeEnd: bytes("\0") })).end();
   while (pages.callCount() < 2) await turn();

@@ -95,17 +95,24 @@ export class LargeResponse {
     const { client } = this.#call;
     client.beginMessage(length);
     try {
-      for (const part of message) {
-        for await (const piece of isBytes(part) ? [part] : part.encode()) {
-          if (client.destroyed) throw hasLeft();
-          if (piece.length > 0) await client.write(piece);
-        }
-      }
+      for (const part of message) await this.#write(part);
     } catch (error) {
       // A status can't follow half a message.
       client.destroy();
       throw error;
     }
+  }
+
+  async #write(part: Encoded[number]): Promise<void> {
+    const { client } = this.#call;
+    let rest = part.length;
+    for await (const piece of isBytes(part) ? [part] : part.encode()) {
+      if (client.destroyed) throw hasLeft();
+      rest -= piece.length;
+      if (rest < 0) break;
+      if (piece.length > 0) await client.write(piece);
+    }
+    if (rest !== 0) throw new Error("a list changed its length between two encodings");
   }
 
   #tryKeep(bytes: number): boolean {

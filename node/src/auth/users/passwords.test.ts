@@ -84,3 +84,29 @@ test("a wrong password is checked again only after the user's passwords have cha
   credentials.push(makeCredential("next"));
   assert.equal(await check("next"), credentials[1]);
 });
+
+test("a limited address can't confirm a guess by joining another login", async () => {
+  const credential = makeCredential("chosen");
+  const { check, flood } = makeChecker(credential);
+  const guesses = flood(QUEUED_PER_ADDRESS_MAX);
+  const results = await Promise.all([check("chosen", "elsewhere"), check("chosen")]);
+  assert.deepEqual(results, [credential, "limited"]);
+  await guesses;
+});
+
+test("concurrent logins with a generated password pass a full queue", async () => {
+  const credential = makeCredential();
+  const { check, flood } = makeChecker(credential);
+  const guesses = flood(QUEUED_PER_ADDRESS_MAX);
+  const results = await Promise.all([check(credential.password), check(credential.password)]);
+  assert.deepEqual(results, [credential, credential]);
+  await guesses;
+});
+
+test("a login doesn't share a check against older credentials", async () => {
+  const checker = new PasswordChecker(async (password) => hash("sha256", password, "buffer"));
+  const login = { name: "app", password: "next" };
+  const next = makeCredential("next");
+  const checks = [checker.check(login, [], "proxy"), checker.check(login, [next], "proxy")];
+  assert.deepEqual(await Promise.all(checks), ["wrong", next]);
+});

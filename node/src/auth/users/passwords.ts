@@ -58,7 +58,7 @@ function hasTag(password: string, { salt }: Credential): boolean {
 }
 
 /** A wrong password can become correct when the user's credentials change. */
-function failureKey({ digest, credentials }: Attempt): string {
+function attemptKey({ digest, credentials }: Attempt): string {
   return [digest, ...credentials.map(({ id }) => id)].join();
 }
 
@@ -72,7 +72,7 @@ export class PasswordChecker {
    * queue until others saw a timeout instead of their error.
    */
   readonly #failed = new LRUCache<string, true>({ max: CACHED_MAX });
-  /** Checks in progress, by digest. Concurrent logins with one password share a check. */
+  /** Checks in progress. Concurrent logins with one password share a check. */
   readonly #pending = new Map<string, Promise<PasswordCheck>>();
   /** IDs of the credentials for which an attempt is skipping the queue, or did so and failed. */
   readonly #skipping = new LRUCache<string, true>({ max: CACHED_MAX, ttl: QUEUED_MS_MAX });
@@ -99,17 +99,26 @@ export class PasswordChecker {
   ): Promise<PasswordCheck> {
     const hmac = createHmac("sha256", this.#digestKey);
     const digest = hmac.update(JSON.stringify([name, password])).digest("base64");
-    let pending = this.#pending.get(digest);
+    const attempt = { password, credentials, digest };
+    const key = attemptKey(attempt);
+    let pending = this.#pending.get(key);
     if (pending === undefined) {
-      const checking = this.#check({ password, credentials, digest }, address);
-      pending = checking.finally(() => this.#pending.delete(digest));
-      this.#pending.set(digest, pending);
+      pending = this.#check(attempt, address).finally(() => this.#pending.delete(key));
+      this.#pending.set(key, pending);
+    } else if (this.#isFull(address) && !credentials.some((one) => hasTag(password, one))) {
+      // Joining another client's login would confirm a guess that the queue doesn't count.
+      return "limited";
     }
     return await pending;
   }
 
+  #isFull(address: string): boolean {
+    const own = this.#queued.filter((one) => one === address).length;
+    return own >= QUEUED_PER_ADDRESS_MAX || this.#queued.length >= QUEUED_MAX;
+  }
+
   async #check(attempt: Attempt, address: string): Promise<PasswordCheck> {
-    if (this.#failed.has(failureKey(attempt))) return await sleep(REPEATED_FAILURE_MS, "wrong");
+    if (this.#failed.has(attemptKey(attempt))) return await sleep(REPEATED_FAILURE_MS, "wrong");
     const tagged = attempt.credentials.find((one) => hasTag(attempt.password, one));
     if (tagged === undefined) return await this.#enqueue(attempt, address);
     if (this.#verified.get(tagged.id) === attempt.digest) return tagged;
@@ -121,8 +130,7 @@ export class PasswordChecker {
   }
 
   async #enqueue(attempt: Attempt, address: string): Promise<PasswordCheck> {
-    const own = this.#queued.filter((one) => one === address).length;
-    if (own >= QUEUED_PER_ADDRESS_MAX || this.#queued.length >= QUEUED_MAX) return "limited";
+    if (this.#isFull(address)) return "limited";
     const endsAtMs = performance.now() + QUEUED_MS_MAX;
     this.#queued.push(address);
     try {
@@ -150,7 +158,7 @@ export class PasswordChecker {
       spentMs += durationMs;
     }
     this.#pausesEndMs = Math.max(this.#pausesEndMs, performance.now()) + PAUSE_FACTOR * spentMs;
-    this.#failed.set(failureKey(attempt), true);
+    this.#failed.set(attemptKey(attempt), true);
     return "wrong";
   }
 

@@ -359,9 +359,9 @@ test("each watcher gets every event that matches exactly once, in order", async 
   }
 });
 
-test("a watch holds no longer keys than the store can have", async () => {
+test("the bounds of a watch are limited in length", async () => {
   await using store = await open("--limits.keyBytesMax=8");
-  const long = bytes("a".repeat(9));
+  const long = bytes("a".repeat(8 + 257));
   for (const range of [
     { start: long, end: null },
     { start: bytes(""), end: long },

@@ -148,6 +148,15 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     },
     request: put,
   },
+  IMPORT_IN_PROGRESS: {
+    prepare: ({ node }) => {
+      const { revision } = node.memory.store.summary;
+      const code = "IMPORT_IN_PROGRESS";
+      const result = { type: "failed", code, revision, current: revision } as const;
+      node.memory.propose = () => Promise.resolve(result);
+    },
+    request: put,
+  },
   TOO_MANY_LEASES: {
     prepare: ({ node }) => {
       const { revision } = node.memory.store.summary;
@@ -236,6 +245,8 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
  * (client-limits.test.ts), by the balancer (client/).
  */
 const elsewhere: readonly ErrorCode[] = [
+  "IMPORT_CONFLICT",
+  "IMPORT_INVALID",
   "NO_NODE",
   "NODE_LOST",
   "REQUEST_TIMEOUT",

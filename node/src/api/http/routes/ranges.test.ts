@@ -208,7 +208,7 @@ test("ranges that cannot be meant are rejected", async () => {
     ["prefix=a&maxStaleness=1", "INVALID_PARAMETER"],
     ["prefix=a&consistency=eventual", "INVALID_PARAMETER"],
     ["prefix=a&revision=0", "INVALID_PARAMETER"],
-    [`prefix=${"a".repeat(4097)}`, "KEY_TOO_LARGE"],
+    [`prefix=${"a".repeat(4096 + 257)}`, "KEY_TOO_LARGE"],
   ] as const;
   for (const [query, code] of wrong) {
     assert.equal(problemOf(await api.send({ url: `/v1/kv?${query}` })).code, code, query);
