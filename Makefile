@@ -20,6 +20,7 @@ help:
 
 install:
 	@PATH="$(SYSTEM_PATH)" node scripts/install.js all
+	@node scripts/addon.ts
 
 ##@ Develop
 
@@ -29,7 +30,7 @@ run: build ## Start three nodes and a load balancer here (NODES=5 for five)
 # What runs is what ships: each program in one file.
 build: ## Bundle the programs that make run starts
 	@PATH="$(SYSTEM_PATH)" node scripts/install.js run
-	@node scripts/bundle.ts node cli local console
+	@node scripts/addon.ts & node scripts/bundle.ts node cli local console; wait
 
 check: install ## Check types, lint, formatting, house rules and generated files
 	@echo "tsc -b"; tsc -b

@@ -28,7 +28,7 @@ var order struct {
 	WarmUpSeconds, Seconds     float64
 }
 
-const watches, pageKeys = 1000, 500
+const watches, pageKeys, batchKeys = 1000, 500, 128
 
 var ctx = context.Background()
 
@@ -70,8 +70,14 @@ func overGRPC(load, value string) operation {
 		return func(int) { _ = must(client.Get(ctx, anyKey())).Kvs[0] }
 	case "update":
 		return update(client, value)
+	case "batch":
+		return func(int) { batch(client, value) }
 	case "list":
-		return func(int) { list(client) }
+		return func(int) {
+			// Each list has its own revision, as in a store that is in use.
+			must(client.Put(ctx, anyKey(), value))
+			list(client)
+		}
 	case "watch":
 		return watch(client, value)
 	}
@@ -91,6 +97,14 @@ func update(client *etcd.Client, value string) operation {
 			revisions[worker] = result.Responses[0].GetResponseRange().Kvs[0].ModRevision
 		}
 	}
+}
+
+func batch(client *etcd.Client, value string) {
+	first, puts := rand.IntN(order.Keys), make([]etcd.Op, batchKeys)
+	for i := range puts {
+		puts[i] = etcd.OpPut(key((first+i)%order.Keys), value)
+	}
+	must(client.Txn(ctx).Then(puts...).Commit())
 }
 
 func list(client *etcd.Client) {

@@ -141,8 +141,8 @@ export class Encryption implements SealingKeys {
   }
 
   /** See ValueCipher.open. */
-  open(keyName: Uint8Array, sealed: Uint8Array): Uint8Array {
-    return this.#cipher.open(keyName, sealed);
+  open(keyName: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
+    return this.#cipher.open(keyName, sealed, scratch);
   }
 
   /** See RequestFingerprints.make. @throws CryptoError SEALING_KEY_MISSING */

@@ -7,31 +7,24 @@
  *
  * Bound as additional data, not stored: version, ring id, key name.
  */
-import {
-  createCipheriv,
-  createDecipheriv,
-  createSecretKey,
-  hkdfSync,
-  type KeyObject,
-  randomBytes,
-} from "node:crypto";
+import { hkdfSync, randomBytes } from "node:crypto";
+import { addon } from "../native/index.ts";
+import { createGcm, type Gcm, NONCE_BYTES, TAG_BYTES } from "./gcm.ts";
 import { LRUCache } from "lru-cache";
 import { CryptoError } from "./crypto-error.ts";
 import { KEY_BYTES, type KeyRing } from "./key-ring.ts";
 
 export const RECORD_VERSION = 1;
-const ALGORITHM = "aes-256-gcm";
 const SALT_BYTES = 16;
 const COUNTER_BYTES = 6;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 const ID_AT = 2;
 /** SP 800-38D allows 2^32 invocations of a key; a new salt then makes a new subkey. */
 const SEALS_PER_SUBKEY_MAX = 2 ** 32;
 const TWO_POW_32 = 2 ** 32;
 /** Subkeys kept for opening: one per life of a node whose values are read. */
 const SUBKEYS_CACHED_MAX = 4096;
-const TAG_LENGTH = { authTagLength: TAG_BYTES };
+/** Subkeys that are found without building a string: about one for each member. */
+const SUBKEYS_RECENT_MAX = 8;
 
 /** Stats for metrics, since start. */
 export interface CipherStats {
@@ -48,7 +41,7 @@ export interface CipherStats {
 interface Sealer {
   /** Version, key id and salt: the same for every record of this subkey. */
   readonly header: Uint8Array;
-  readonly subkey: KeyObject;
+  readonly subkey: Gcm;
   count: number;
 }
 
@@ -59,15 +52,17 @@ export interface ValueCipherOptions {
 
 export class ValueCipher {
   readonly #sealsPerSubkeyMax: number;
-  readonly #subkeys = new LRUCache<string, KeyObject>({ max: SUBKEYS_CACHED_MAX });
-  readonly #nonce = Buffer.alloc(NONCE_BYTES);
+  readonly #subkeys = new LRUCache<string, Gcm>({ max: SUBKEYS_CACHED_MAX });
+  #recent: Omit<Sealer, "count">[] = [];
   #ring: KeyRing;
   /** Id of the key that seals. */
   #sealingKey: string;
   #sealer: Sealer;
-  /** Version and ring id, followed by space for a key name. */
-  #aad: Buffer;
-  #aadPrefixBytes: number;
+  /** Nonce, version and ring id, followed by space for a key name. */
+  #gcmBuffer: Uint8Array;
+  /** The part of it that was used last. */
+  #gcmHeader: Uint8Array;
+  readonly #keyNameAt: number;
   #sealed = 0;
   #opened = 0;
   #rejected = 0;
@@ -80,9 +75,10 @@ export class ValueCipher {
     this.#sealingKey = ring.active;
     this.#sealer = this.#newSealer();
     const prefix = Buffer.concat([Buffer.of(RECORD_VERSION), Buffer.from(`${ring.id}\0`)]);
-    this.#aadPrefixBytes = prefix.length;
-    this.#aad = Buffer.alloc(prefix.length + 4096);
-    this.#aad.set(prefix);
+    this.#keyNameAt = NONCE_BYTES + prefix.length;
+    this.#gcmBuffer = new Uint8Array(this.#keyNameAt + 4096);
+    this.#gcmBuffer.set(prefix, NONCE_BYTES);
+    this.#gcmHeader = this.#gcmBuffer;
   }
 
   /** Encrypts a value for one key name. The result shares no bytes with either. */
@@ -92,30 +88,23 @@ export class ValueCipher {
     const { header, subkey } = sealer;
     // Counted before use: whatever fails below, this nonce is spent.
     sealer.count += 1;
-    writeCounter(this.#nonce, sealer.count, NONCE_BYTES - COUNTER_BYTES);
-    const cipher = createCipheriv(ALGORITHM, subkey, this.#nonce, TAG_LENGTH);
-    cipher.setAAD(this.#additionalData(keyName));
-    const ciphertext = cipher.update(value);
-    cipher.final();
-    const ciphertextAt = header.length + COUNTER_BYTES;
-    const tagAt = ciphertextAt + ciphertext.length;
     // From Node's pool: memory of its own costs a small value more than everything around it.
-    const record = Buffer.allocUnsafe(tagAt + TAG_BYTES);
+    const record = Buffer.allocUnsafe(header.length + COUNTER_BYTES + value.length + TAG_BYTES);
     record.set(header);
     writeCounter(record, sealer.count, header.length);
-    record.set(ciphertext, ciphertextAt);
-    record.set(cipher.getAuthTag(), tagAt);
+    subkey.seal(this.#gcmHeaderOf(keyName, record, header.length), value, record);
     this.#sealed += 1;
     return new Uint8Array(record.buffer, record.byteOffset, record.length);
   }
 
   /**
    * Decrypts what `seal` made for the same key name.
+   * @param scratch memory for the result, if it fits
    * @throws CryptoError RECORD_TRUNCATED, RECORD_VERSION, RECORD_REJECTED, KEY_MISSING
    */
-  open(keyName: Uint8Array, sealed: Uint8Array): Uint8Array {
+  open(keyName: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
     try {
-      const value = this.#open(keyName, sealed);
+      const value = this.#open(keyName, sealed, scratch);
       this.#opened += 1;
       return value;
     } catch (error) {
@@ -134,6 +123,7 @@ export class ValueCipher {
     }
     this.#ring = ring;
     this.#subkeys.clear();
+    this.#recent = [];
   }
 
   /** Seals new values with this key of the ring. @throws CryptoError KEY_MISSING */
@@ -154,45 +144,44 @@ export class ValueCipher {
     };
   }
 
-  #open(keyName: Uint8Array, sealed: Uint8Array): Uint8Array {
+  #open(keyName: Uint8Array, sealed: Uint8Array, scratch: ArrayBuffer | undefined): Uint8Array {
     const headerBytes = headerLength(sealed);
-    const ciphertextAt = headerBytes + COUNTER_BYTES;
-    const tagAt = sealed.length - TAG_BYTES;
-    const nonce = this.#nonce;
-    nonce.set(sealed.subarray(headerBytes, ciphertextAt), NONCE_BYTES - COUNTER_BYTES);
     const subkey = this.#subkeyOf(sealed, headerBytes);
-    const decipher = createDecipheriv(ALGORITHM, subkey, nonce, TAG_LENGTH);
-    decipher.setAAD(this.#additionalData(keyName));
-    decipher.setAuthTag(sealed.subarray(tagAt));
-    const value = decipher.update(sealed.subarray(ciphertextAt, tagAt));
-    try {
-      decipher.final();
-    } catch (cause) {
-      const why = "a value can't be decrypted: the key ring is wrong, or the value is damaged";
-      throw new CryptoError("RECORD_REJECTED", why, { cause });
-    }
-    return new Uint8Array(value.buffer, value.byteOffset, value.length);
+    const length = sealed.length - headerBytes - COUNTER_BYTES - TAG_BYTES;
+    const fits = scratch !== undefined && length <= scratch.byteLength;
+    const value = new Uint8Array(fits ? scratch : new ArrayBuffer(length), 0, length);
+    if (subkey.open(this.#gcmHeaderOf(keyName, sealed, headerBytes), value, sealed)) return value;
+    const why = "a value can't be decrypted: the key ring is wrong, or the value is damaged";
+    throw new CryptoError("RECORD_REJECTED", why);
   }
 
-  #additionalData(keyName: Uint8Array): Uint8Array {
-    const length = this.#aadPrefixBytes + keyName.length;
-    if (length > this.#aad.length) {
-      const grown = Buffer.alloc(length * 2);
-      grown.set(this.#aad.subarray(0, this.#aadPrefixBytes));
-      this.#aad = grown;
+  /** The nonce and the additional data of a record. The result is valid until the next call. */
+  #gcmHeaderOf(keyName: Uint8Array, record: Uint8Array, counterAt: number): Uint8Array {
+    const length = this.#keyNameAt + keyName.length;
+    if (length > this.#gcmBuffer.length) {
+      const grown = new Uint8Array(length * 2);
+      grown.set(this.#gcmBuffer);
+      this.#gcmBuffer = grown;
     }
-    this.#aad.set(keyName, this.#aadPrefixBytes);
-    return this.#aad.subarray(0, length);
+    if (length !== this.#gcmHeader.length) this.#gcmHeader = this.#gcmBuffer.subarray(0, length);
+    const header = this.#gcmHeader;
+    for (let at = 0; at < COUNTER_BYTES; at += 1) {
+      header[NONCE_BYTES - COUNTER_BYTES + at] = record[counterAt + at] ?? 0;
+    }
+    header.set(keyName, this.#keyNameAt);
+    return header;
   }
 
-  #subkeyOf(sealed: Uint8Array, headerBytes: number): KeyObject {
+  #subkeyOf(sealed: Uint8Array, headerBytes: number): Gcm {
+    for (const { header, subkey } of this.#recent) if (startsWith(sealed, header)) return subkey;
     const header = Buffer.from(sealed.buffer, sealed.byteOffset, headerBytes);
     const name = header.toString("latin1");
-    const known = this.#subkeys.get(name);
-    if (known !== undefined) return known;
     const saltAt = headerBytes - SALT_BYTES;
-    const subkey = this.#derive(header.toString("latin1", ID_AT, saltAt), header.subarray(saltAt));
+    const subkey =
+      this.#subkeys.get(name) ?? this.#derive(name.slice(ID_AT, saltAt), header.subarray(saltAt));
     this.#subkeys.set(name, subkey);
+    this.#recent.unshift({ header: new Uint8Array(header), subkey });
+    if (this.#recent.length > SUBKEYS_RECENT_MAX) this.#recent.pop();
     return subkey;
   }
 
@@ -203,7 +192,7 @@ export class ValueCipher {
     return { header, subkey: this.#derive(keyId, salt), count: 0 };
   }
 
-  #derive(keyId: string, salt: Uint8Array): KeyObject {
+  #derive(keyId: string, salt: Uint8Array): Gcm {
     const key = this.#ring.keys.get(keyId);
     if (key === undefined) {
       const shown = /^[\x21-\x7e]+$/.test(keyId) ? keyId : JSON.stringify(keyId);
@@ -214,8 +203,15 @@ export class ValueCipher {
     }
     this.#subkeysDerived += 1;
     const info = `kvcluster value subkey v1\0${this.#ring.id}\0${keyId}`;
-    return createSecretKey(Buffer.from(hkdfSync("sha256", key, salt, info, KEY_BYTES)));
+    return createGcm(Buffer.from(hkdfSync("sha256", key, salt, info, KEY_BYTES)), addon.cipher);
   }
+}
+
+/** Compares from the end, where the salts differ. */
+function startsWith(sealed: Uint8Array, header: Uint8Array): boolean {
+  let at = header.length - 1;
+  while (at >= 0 && sealed[at] === header[at]) at -= 1;
+  return at < 0;
 }
 
 function writeCounter(target: Buffer, count: number, at: number): void {
@@ -234,11 +230,11 @@ export function keyIdOf(sealed: Uint8Array): string {
 
 /** Bytes before the counter, once it is sure that everything but the ciphertext is there. */
 function headerLength(sealed: Uint8Array): number {
-  const [version, idBytes] = sealed;
+  const version = sealed[0];
   if (version !== undefined && version !== RECORD_VERSION) {
     throw new CryptoError("RECORD_VERSION", `an encrypted value has the unknown format ${version}`);
   }
-  const headerBytes = ID_AT + (idBytes ?? 0) + SALT_BYTES;
+  const headerBytes = ID_AT + (sealed[1] ?? 0) + SALT_BYTES;
   if (sealed.length < headerBytes + COUNTER_BYTES + TAG_BYTES) {
     throw new CryptoError("RECORD_TRUNCATED", `an encrypted value has only ${sealed.length} bytes`);
   }

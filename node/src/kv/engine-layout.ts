@@ -113,7 +113,11 @@ export function historySegmentRange(segment: Revision): KeyRange {
 export function valueKey(key: Uint8Array, revision: Revision): Uint8Array {
   const bytes = new Uint8Array(1 + REVISION_BYTES + key.length);
   bytes[0] = TAG_VALUE;
-  writeU64(new DataView(bytes.buffer), 1, revision);
+  // Not through a DataView, for which V8 would move a short array off its heap.
+  for (let at = REVISION_BYTES, rest: number = revision; rest > 0; at -= 1) {
+    bytes[at] = rest;
+    rest = Math.floor(rest / 256);
+  }
   bytes.set(key, 1 + REVISION_BYTES);
   return bytes;
 }

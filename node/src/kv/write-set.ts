@@ -18,8 +18,11 @@ export class WriteSet {
   /** Returns false, and adds nothing, if the key was already put or deleted. */
   put(put: TransactionPut): boolean {
     const range = { start: put.key, end: null };
-    if (this.overlapping(range).length > 0) return false;
-    this.#insert({ range, put });
+    const at = this.#search((written) => !endsBefore(written, put.key));
+    const next = this.#writes[at];
+    if (next === undefined) this.#writes.push({ range, put });
+    else if (endsBefore(range, next.range.start)) this.#writes.splice(at, 0, { range, put });
+    else return false;
     return true;
   }
 

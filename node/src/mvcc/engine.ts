@@ -28,12 +28,19 @@ export interface EngineRange {
   readonly cached?: boolean;
   /** `next` also stops after this many bytes. Default 1 MiB. */
   readonly batchBytesMax?: number;
+  /**
+   * Lets the rows of one `next` share a buffer, which is faster. Copy what you keep, because one
+   * row keeps all of them in memory. Default false.
+   */
+  readonly sharesMemory?: boolean;
 }
 
 /** Iterates over the engine as it was when the iterator was opened. */
 export interface EngineIterator {
   /** Returns 1 to `rowsMax` rows, or no rows at the end of the range. */
   next(rowsMax: number): readonly EngineRow[];
+  /** Like `next`, but only returns the number of rows. */
+  skip(rowsMax: number): number;
   /**
    * Continues at the first key at or after `target`. A reverse iterator continues at or before
    * `target`, which must be in its range.
@@ -67,7 +74,8 @@ export interface Engine {
   /** The directory, for error messages. */
   readonly path: string;
   /**
-   * Reads many keys from one consistent view. The result has undefined for a missing key.
+   * Reads many keys from one consistent view. The result has undefined for a missing key. The
+   * values may share a buffer.
    * @param msMax time limit in ms. When it is reached, the result covers only the first keys, but
    *   at least one.
    */

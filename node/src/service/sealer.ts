@@ -8,8 +8,12 @@ export interface Sealer {
    * @throws an error with the code SEALING_KEY_MISSING if this node lacks the cluster's current key
    */
   seal(key: Uint8Array, value: Uint8Array): Uint8Array;
-  /** Decrypts a value. @throws Error if its encryption key is unknown or authentication fails */
-  open(key: Uint8Array, sealed: Uint8Array): Uint8Array;
+  /**
+   * Decrypts a value.
+   * @param scratch memory that the result may use, to save an allocation
+   * @throws Error if its encryption key is unknown or authentication fails
+   */
+  open(key: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array;
   /**
    * Returns a keyed 16-byte hash that reveals only whether two requests are the same.
    * @param parameters the request's method and parameters as a JSON array
@@ -20,9 +24,9 @@ export interface Sealer {
 }
 
 /** Decrypts a stored value. @throws ApiError VALUE_UNREADABLE */
-export function openValue(sealer: Sealer, key: Uint8Array, sealed: Uint8Array): Uint8Array {
+export function openValue(sealer: Sealer, key: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
   try {
-    return sealer.open(key, sealed);
+    return sealer.open(key, sealed, scratch);
   } catch (cause) {
     throw new ApiError("VALUE_UNREADABLE", "a stored value could not be decrypted", { cause });
   }

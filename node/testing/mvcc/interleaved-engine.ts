@@ -38,6 +38,9 @@ export class InterleavedEngine implements Engine {
         this.rowsRead += batch.length;
         return batch;
       },
+      skip(rowsMax) {
+        return this.next(rowsMax).length;
+      },
       seek: (target: Uint8Array): void => {
         this.seeks += 1;
         rows.seek(target);

@@ -253,6 +253,10 @@ class MemoryIterator implements EngineIterator {
     return rows;
   }
 
+  skip(rowsMax: number): number {
+    return this.next(rowsMax).length;
+  }
+
   seek(target: Uint8Array): void {
     this.#assertOpen();
     const text = toText(target);

@@ -53,7 +53,7 @@ export function toKeyValue({ key, metadata, value }: KeyOfRange, keysOnly = fals
 let lastCluster = { id: "", number: 0n };
 
 /** Cluster IDs are UUIDs, and etcd's have 64 bits. Every response needs the same one. */
-function toNumber(id: string): bigint {
+export function toClusterId(id: string): bigint {
   if (id !== lastCluster.id) {
     lastCluster = { id, number: BigInt(`0x${id.replaceAll("-", "").slice(0, 16)}`) };
   }
@@ -66,7 +66,7 @@ export function toHeader(
   atLeast = 0,
 ): ResponseHeader {
   return {
-    clusterId: toNumber(clusterId),
+    clusterId: toClusterId(clusterId),
     memberId: BigInt(memberId),
     revision: BigInt(Math.max(revision, atLeast)),
     raftTerm: BigInt(term),

@@ -23,6 +23,7 @@ import {
   unary,
 } from "../rpc/index.ts";
 import { fromRevision, toHeader, toKeyValue, toRange } from "./keys.ts";
+import { encodeGet, encodeKeyValues } from "./responses.ts";
 
 const sortTargets: Readonly<Record<Target, SortOrder["target"]>> = {
   [Target.KEY]: "key",
@@ -83,7 +84,7 @@ export async function encodeRange(
   const { keysOnly } = selection.query;
   const kvs = await response.list(() =>
     selection.read((keys) =>
-      RangeResponse.encode({ ...nothing, kvs: keys.map((key) => toKeyValue(key, keysOnly)) }),
+      encodeKeyValues(keys, keysOnly)
     ),
   );
   return [
@@ -117,7 +118,7 @@ async function select(query: RangeQuery, consistency: Consistency, call: Call) {
   return { selection, header };
 }
 
-async function range(request: RangeRequest, call: Call): Promise<RangeResponse | LargeResponse> {
+async function range(request: RangeRequest, call: Call): Promise<Uint8Array | LargeResponse> {
   const query = toQuery(request);
   let consistency = consistencyOf(request);
   const { key, keysOnly } = request;
@@ -126,11 +127,8 @@ async function range(request: RangeRequest, call: Call): Promise<RangeResponse |
     // Gets that arrive together share one read of the engine.
     const caller = callerOf(call);
     const position = call.service.gate.positionFor(caller);
-    const { found, revision } = await call.service.keys.get(caller, { key, ...consistency });
-    if (found !== null) {
-      const kvs = [toKeyValue({ key, ...found }, keysOnly)];
-      return { header: toHeader({ ...position, revision }), kvs, more: false, count: 1n };
-    }
+    const { found, revision } = await call.service.keys.get(caller, { key, revision: null, stale: consistency.stale });
+    if (found !== null) return encodeGet(position, revision, { key, found, keysOnly });
     // The revision of a get that finds nothing can be too low. This node has caught up by now.
     consistency = { revision: null, stale: { maxAgeMs: null } };
   }

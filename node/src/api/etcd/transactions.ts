@@ -20,7 +20,6 @@ import {
   type Caller,
   type ClientComparison,
   type ClientOperation,
-  type ClientTransaction,
   type LazyResult,
   rangeLimitsOf,
   type Selection,
@@ -42,6 +41,7 @@ import {
 } from "../rpc/index.ts";
 import { fromInt64, fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts";
 import { encodeRange, toQuery } from "./ranges.ts";
+import { encodePut, encodePuts } from "./responses.ts";
 
 const operators: Readonly<Record<Result, ClientComparison["operator"]>> = {
   [Result.EQUAL]: "=",
@@ -63,16 +63,17 @@ function toComparison({ key, rangeEnd, result, target, targetUnion }: Compare): 
     const detail = `kvcluster: unknown comparison ${result} of ${target}`;
     throw new GrpcError(statusCodes.invalidArgument, detail);
   }
-  const about = { range: toRange(key, rangeEnd), operator: operators[result] };
+  const range = toRange(key, rangeEnd);
+  const operator = operators[result];
   if (target === Target.VALUE) {
     const operand = targetUnion?.$case === "value" ? targetUnion.value : new Uint8Array(0);
-    return { ...about, target: "value", operand };
+    return { range, operator, target: "value", operand };
   }
   const [name, field] = numbers[target];
   const value = targetUnion?.$case === field ? targetUnion.value : 0n;
   // Revisions and versions are numbers: a bigint would be as good, but slower.
   const operand = name === "lease" ? fromInt64(value) : Number(value);
-  return { ...about, target: name, operand };
+  return { range, operator, target: name, operand };
 }
 
 function toPut(request: PutRequest): Extract<ClientOperation, { readonly type: "put" }> {
@@ -80,14 +81,19 @@ function toPut(request: PutRequest): Extract<ClientOperation, { readonly type: "
   if (key.length === 0) throw etcdError(etcdErrors.emptyKey);
   if (ignoreValue && value.length > 0) throw etcdError(etcdErrors.valueProvided);
   if (ignoreLease && lease !== 0n) throw etcdError(etcdErrors.leaseProvided);
-  const put = { type: "put", key, value, returnsPrevious: prevKv, ...leaseOf(request) } as const;
-  return ignoreLease || ignoreValue ? { ...put, mustExist: true, keepsValue: ignoreValue } : put;
+  const put = { type: "put", key, value, returnsPrevious: prevKv } as const;
+  if (ignoreLease || ignoreValue) {
+    return { ...put, ...leaseOf(request), mustExist: true, keepsValue: ignoreValue };
+  }
+  return lease === 0n ? put : { ...put, lease: fromInt64(lease) };
 }
 
 function leaseOf({ lease, ignoreLease }: PutRequest): { readonly lease?: bigint | "kept" } {
   if (ignoreLease) return { lease: "kept" };
   return lease === 0n ? {} : { lease: fromInt64(lease) };
 }
+
+const READ = { type: "range" } as const;
 
 function toOperation({ request }: RequestOp): ClientOperation {
   switch (request?.$case) {
@@ -99,18 +105,19 @@ function toOperation({ request }: RequestOp): ClientOperation {
     }
     case "requestRange": {
       const { revision } = request.value;
-      const read = { type: "range", ...toQuery(request.value) } as const;
+      const read = Object.assign(toQuery(request.value), READ);
       return revision > 0n ? { ...read, revision: fromRevision(revision) } : read;
     }
     case "requestTxn":
-      return { type: "transaction", ...toTransaction(request.value) };
+      return toTransaction(request.value);
     case undefined:
       throw etcdError(etcdErrors.keyNotFound);
   }
 }
 
-function toTransaction({ compare, success, failure }: TxnRequest): ClientTransaction {
+function toTransaction({ compare, success, failure }: TxnRequest): ClientOperation {
   return {
+    type: "transaction",
     comparisons: compare.map(toComparison),
     success: success.map(toOperation),
     failure: failure.map(toOperation),
@@ -200,7 +207,7 @@ class ResultEncoder {
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const isStaleRead = ({ request }: RequestOp): boolean =>
     request?.$case === "requestRange" && request.value.serializable;
-  return success.length + failure.length > 0 && [...success, ...failure].every(isStaleRead);
+  return success.length + failure.length > 0 && success.every(isStaleRead) && failure.every(isStaleRead);
 }
 
 function deletesRange(operation: ClientOperation): boolean {
@@ -215,20 +222,32 @@ function callerFor(operation: ClientOperation, call: Call): Caller {
   return deletesRange(operation) ? { ...caller, deadlineMs: call.longDeadlineMs } : caller;
 }
 
+/** Their response is small, so it never has to wait for memory. */
+const SHORT_PUTS_MAX = 500;
+
+function isPlainPut(result: LazyResult): boolean {
+  return result.type === "put" && result.previous === null;
+}
+
 /** Runs one operation as a transaction, and encodes its own response message. */
 function run(
   operation: ClientOperation,
   call: Call,
   stale: StaleLimit | null = null,
-): Promise<LargeResponse> {
+): Promise<Uint8Array | LargeResponse> {
   const caller = callerFor(operation, call);
   const position = call.service.gate.positionFor(caller);
   const isWhole = operation.type === "transaction";
   const transaction = isWhole ? operation : { comparisons: [], success: [operation], failure: [] };
-  return call.service.transactions.runLazily(caller, { ...transaction, stale }, async (whole) => {
-    const result = isWhole ? { type: operation.type, ...whole } : whole.results[0];
+  const request = stale === null ? transaction : { ...transaction, stale };
+  return call.service.transactions.runLazily(caller, request, async (whole) => {
+    const { revision, succeeded, results } = whole;
+    if (isWhole && results.length <= SHORT_PUTS_MAX && results.every(isPlainPut)) {
+      return encodePuts(position, revision, { succeeded, puts: results.length });
+    }
+    const result = isWhole ? { type: operation.type, ...whole } : results[0];
     if (result === undefined) throw new Error("an operation has no result");
-    const header = toHeader({ ...position, revision: whole.revision });
+    const header = toHeader({ ...position, revision });
     const response = new LargeResponse(call);
     try {
       return response.finish(await new ResultEncoder(response, whole).encode(result, header));
@@ -239,26 +258,29 @@ function run(
   });
 }
 
-function transact(request: TxnRequest, call: Call): Promise<LargeResponse> {
+function transact(request: TxnRequest, call: Call): Promise<Uint8Array | LargeResponse> {
   const stale = isSerializable(request) ? { maxAgeMs: null } : null;
-  return run({ type: "transaction", ...toTransaction(request) }, call, stale);
+  return run(toTransaction(request), call, stale);
 }
 
 const always = { type: "none" } as const;
 
-async function put(request: PutRequest, call: Call): Promise<PutResponse | LargeResponse> {
-  const { returnsPrevious, ...operation } = toPut(request);
-  if (returnsPrevious || operation.mustExist) return await run(toPut(request), call);
+async function put(request: PutRequest, call: Call): Promise<Uint8Array | LargeResponse> {
+  const operation = toPut(request);
+  if (operation.returnsPrevious || operation.mustExist) return await run(operation, call);
+  const { gate, keys } = call.service;
   const caller = callerOf(call);
-  const position = call.service.gate.positionFor(caller);
-  const { revision } = await call.service.keys.write(caller, { ...operation, condition: always });
-  return { header: toHeader({ ...position, revision }), prevKv: undefined };
+  const position = gate.positionFor(caller);
+  const { type, key, value, lease } = operation;
+  const write = { type, key, value, condition: always };
+  const { revision } = await keys.write(caller, lease === undefined ? write : { ...write, lease });
+  return encodePut(position, revision);
 }
 
 async function deleteRange(
   { key, rangeEnd, prevKv }: DeleteRangeRequest,
   call: Call,
-): Promise<DeleteRangeResponse | LargeResponse> {
+): Promise<DeleteRangeResponse | Uint8Array | LargeResponse> {
   const range = toRange(key, rangeEnd);
   const operation = { type: "delete", range, returnsPrevious: prevKv } as const;
   if (prevKv || isEmpty(range)) return await run(operation, call);

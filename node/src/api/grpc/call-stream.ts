@@ -222,6 +222,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   }
 
   #keepOnly(bytes: number): void {
+    if (bytes === this.#heldBytes) return;
     this.#budget.uploads.release(this.owner, this.#heldBytes - bytes);
     this.#heldBytes = bytes;
   }
@@ -247,8 +248,18 @@ export class GrpcCall extends CallStream {
   }
 
   /** Like etcd, it accepts gzip. Responses are never compressed, which gRPC allows. */
-  override async read(): Promise<Uint8Array | null> {
-    const message = await super.read();
+  override read(): Promise<Uint8Array | null> {
+    const message = super.read();
+    return this.#stream.headers.has("grpc-encoding") ? this.#decompress(message) : message;
+  }
+
+  override received(piece: Buffer, isLast = false): void {
+    this.#reader.isBrief = isLast && this.#stream.idleMsMax < Number.POSITIVE_INFINITY;
+    super.received(piece);
+  }
+
+  async #decompress(reading: Promise<Uint8Array | null>): Promise<Uint8Array | null> {
+    const message = await reading;
     if (message === null || !this.#reader.isCompressed) return message;
     return await this.#tasks.run(() => {
       if (this.destroyed) throw hasLeft();

@@ -3,17 +3,21 @@
  * length in front.
  */
 import { gunzipSync } from "node:zlib";
-import { etcdError, etcdErrors, GrpcError, statusCodes } from "../rpc/index.ts";
+import { allocateMessage, etcdError, etcdErrors, GrpcError, statusCodes } from "../rpc/index.ts";
 
 const PREFIX_BYTES = 5;
 const noBytes = Buffer.alloc(0);
 
 export function prefixOf(length: number): Uint8Array {
-  return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
+  const prefix = new Uint8Array(PREFIX_BYTES);
+  for (let at = 1; at < PREFIX_BYTES; at += 1) prefix[at] = length >>> (32 - 8 * at);
+  return prefix;
 }
 
 /** Joins the pieces of a body into messages. */
 export abstract class DelimitedReader {
+  /** Whether the call will end soon, so that its message may share memory with others. */
+  isBrief = false;
   readonly #prefixBytes: number;
   /** Its first `#bytes` have arrived. */
   #buffer: Buffer = noBytes;
@@ -64,12 +68,13 @@ export abstract class DelimitedReader {
   }
 
   clear(): void {
-    [this.#buffer, this.#bytes, this.#wanted] = [noBytes, 0, 0];
+    this.#buffer = noBytes;
+    this.#bytes = 0;
+    this.#wanted = 0;
   }
 
   #resize(bytes: number): void {
-    // Not from Node's pool, where one byte would keep 64 KiB alive.
-    const resized = Buffer.allocUnsafeSlow(bytes);
+    const resized = this.isBrief ? allocateMessage(bytes) : Buffer.allocUnsafeSlow(bytes);
     if (this.#bytes > 0) this.#buffer.copy(resized, 0, 0, this.#bytes);
     this.#buffer = resized;
   }

@@ -86,26 +86,16 @@ function pace(messages: Messages, call: Call, identity: Identity): Messages {
 }
 
 /** @throws ApiError LIMIT_REACHED, OVERLOADED, or what the method throws */
-async function serveWithinLimits(
+function serveStream(
   method: Method,
   messages: CallStream,
   { call, identity }: { readonly call: Call; readonly identity: Identity },
 ): Promise<void> {
-  if (method.isStream && !method.mutates) {
-    return await method.serve(pace(messages, call, identity), call);
-  }
+  if (!method.mutates) return method.serve(pace(messages, call, identity), call);
+  // It writes a key and then waits for a lock or an election, which doesn't count as in flight.
   const { clients } = call.service;
-  const client = clients.enter(identity);
-  if (method.isStream) {
-    // It writes a key and then waits for a lock or an election, which doesn't count as in flight.
-    clients.leave(client, 0);
-    return await method.serve(messages, call);
-  }
-  try {
-    await method.serve(messages, call);
-  } finally {
-    clients.leave(client, messages.bytes);
-  }
+  clients.leave(clients.enter(identity), 0);
+  return method.serve(messages, call);
 }
 
 /** Both are null if the method needs no identity. */
@@ -263,20 +253,24 @@ export class GrpcServer {
     const { path, method, identity, rejection } = request;
     const startedAt = performance.now();
     const isStream = method?.isStream === true;
+    const { clients } = call.service;
+    let client: ReturnType<typeof clients.enter> | null = null;
     let code = "OK";
     try {
       if (method === undefined) throw unknownMethod(path);
       if (rejection !== null) throw rejection;
       if (this.#lacksLeader(request)) throw etcdError(etcdErrors.noLeader);
       if (isStream) this.#streams.set(messages, request);
-      if (identity === null) await method.serve(messages, call);
-      else await serveWithinLimits(method, messages, { call, identity });
+      else client = identity && clients.enter(identity);
+      if (isStream && identity !== null) await serveStream(method, messages, { call, identity });
+      else await method.serve(messages, call);
       messages.end(statusCodes.ok, "");
     } catch (error) {
       if (messages.destroyed) messages.end(statusCodes.canceled, "");
       else code = this.#reject(error, messages, request);
     } finally {
       if (isStream) this.#streams.delete(messages);
+      if (client !== null) clients.leave(client, messages.bytes);
       messages.release();
       call.release();
       this.#setup.metrics.finished({

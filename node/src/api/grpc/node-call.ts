@@ -32,14 +32,26 @@ const unitsMs: Readonly<Record<string, number>> = {
 
 /** Milliseconds from now, or null if the client names no deadline. */
 function readTimeout(headers: RequestHeaders): number | null {
-  const found = /^(\d{1,8})([HMSmun])$/.exec(headers.get("grpc-timeout") ?? "");
+  const timeout = headers.get("grpc-timeout");
+  const found = timeout === undefined ? null : /^(\d{1,8})([HMSmun])$/.exec(timeout);
   return found === null ? null : Number(found[1]) * (unitsMs[found[2] ?? ""] ?? 1);
 }
 
+/** The latest token of each connection. The token cache finds the same string without hashing it. */
+const bearers = new WeakMap<Origin, { readonly token: string; readonly authorization: string }>();
+
+function toBearer(token: string, origin: Origin): string {
+  const last = bearers.get(origin);
+  if (last?.token === token) return last.authorization;
+  const authorization = `Bearer ${token}`;
+  if (origin.connection.isAuthenticated) bearers.set(origin, { token, authorization });
+  return authorization;
+}
+
 /** Clients of etcd send a bare token. Others send it as HTTP clients do. */
-function authorizationOf(headers: RequestHeaders): string | undefined {
+function authorizationOf(headers: RequestHeaders, origin: Origin): string | undefined {
   const token = headers.get("token") ?? headers.get("grpc-metadata-token");
-  if (token) return `Bearer ${token}`;
+  if (token) return toBearer(token, origin);
   const authorization = headers.get("authorization");
   if (authorization === undefined || /^bearer /i.test(authorization)) return authorization;
   return `Bearer ${authorization}`;
@@ -107,7 +119,7 @@ export class NodeCall implements Call {
     this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
     this.longDeadlineMs = askedMs === null ? requestMaxMs : this.deadlineMs;
     this.#origin = origin;
-    this.#authorization = authorizationOf(headers);
+    this.#authorization = authorizationOf(headers, origin);
     this.#expiresEarly = expiresEarly(headers);
     this.#isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
   }
@@ -158,6 +170,7 @@ export class NodeCall implements Call {
   }
 
   release(bytes: number = this.#heldBytes): void {
+    if (bytes === 0) return;
     this.service.memory.responses.release(this.owner, bytes);
     this.#heldBytes -= bytes;
   }

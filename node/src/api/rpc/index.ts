@@ -17,3 +17,4 @@ export {
   toGrpcError,
   toStreamError,
 } from "./status.ts";
+export { allocateMessage } from "./slab.ts";

@@ -131,10 +131,10 @@ function isSendable(response: object): response is Sendable {
   return "send" in response;
 }
 
-/** Defines a method with one request and one response. */
+/** Defines a method with one request and one response, which `respond` may encode itself. */
 export function unary<Request, Response extends object>(
   codecs: readonly [Message<Request>, Message<Response>],
-  respond: (request: Request, call: Call) => Promise<Response | Sendable> | Response,
+  respond: (request: Request, call: Call) => Promise<Response | Uint8Array | Sendable> | Response,
   options: Partial<Pick<Method, "mutates" | "isPublic" | "isStream">> = {},
 ): Method {
   return {
@@ -151,10 +151,12 @@ export function unary<Request, Response extends object>(
       }
       const request = decode(codecs[0], bytes);
       const message = await respond(request, call);
-      if (isSendable(message)) return await message.send(messages);
-      const encoded = codecs[1].encode(message);
+      const isEncoded = message instanceof Uint8Array;
+      if (!isEncoded && isSendable(message)) return await message.send(messages);
+      const encoded = isEncoded ? message : codecs[1].encode(message);
       holdResponse(encoded, call, options.mutates === true);
-      await messages.send(encoded);
+      const drained = messages.send(encoded);
+      if (drained !== undefined) await drained;
     },
   };
 }

@@ -4,7 +4,7 @@
  * With a delimiter, keys that share a prefix up to the delimiter form one group, like S3's
  * `CommonPrefixes`. The scan reads the first key of each group and seeks past the rest.
  */
-import { prefixEnd, valueBytes } from "../../kv/index.ts";
+import { prefixEnd, valueBytes, withValue } from "../../kv/index.ts";
 import type { KeyGrouping, ScanRequest } from "../../replica/index.ts";
 import type { RowSource } from "./cursors.ts";
 import type { StoredRow } from "./records.ts";
@@ -27,6 +27,7 @@ function afterGroup(group: Uint8Array): Uint8Array | null {
 /** A seek past a group costs about as much as reading this many rows. */
 const ROWS_PER_SKIP = 8;
 
+const SLAB_BYTES_MAX = 64 * 1024;
 const NO_VALUE = new Uint8Array(0);
 
 interface Page {
@@ -69,6 +70,8 @@ class PageBuilder {
   readonly #request: ScanRequest;
   readonly #rows: StoredRow[] = [];
   readonly #groups: Uint8Array[] = [];
+  #slab = NO_VALUE.buffer;
+  #slabUsed = 0;
   #bytes = 0;
   #count = 0;
   #hasMore = false;
@@ -87,7 +90,23 @@ class PageBuilder {
     const { keysOnly, countMax } = this.#request;
     if (this.#count < countMax) this.#count += 1;
     const bytes = row.key.length + (keysOnly ? 0 : valueBytes(row.record));
-    if (this.#takes(bytes)) this.#rows.push(keysOnly ? withoutValue(row) : row);
+    if (!this.#takes(bytes)) return;
+    const value = keysOnly ? NO_VALUE : row.record.value && this.#copy(row.record.value);
+    const record = value === null ? row.record : withValue(row.record, value);
+    this.#rows.push({ key: this.#copy(row.key), record });
+  }
+
+  /** A row is a view of a whole batch, of which the page may take little else. */
+  #copy(bytes: Uint8Array): Uint8Array {
+    if (this.#slabUsed + bytes.length > this.#slab.byteLength) {
+      const doubled = Math.min(2 * this.#slab.byteLength, SLAB_BYTES_MAX);
+      this.#slab = new ArrayBuffer(Math.max(doubled, bytes.length));
+      this.#slabUsed = 0;
+    }
+    const copy = new Uint8Array(this.#slab, this.#slabUsed, bytes.length);
+    copy.set(bytes);
+    this.#slabUsed += bytes.length;
+    return copy;
   }
 
   /** Takes the next group of the range. */
@@ -107,9 +126,4 @@ class PageBuilder {
     if (!this.#hasMore) this.#bytes += bytes;
     return !this.#hasMore;
   }
-}
-
-function withoutValue({ key, record }: StoredRow): StoredRow {
-  const { modRevision, createRevision, version, lease } = record;
-  return { key, record: { modRevision, createRevision, version, lease, value: NO_VALUE } };
 }

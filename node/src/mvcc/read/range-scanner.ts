@@ -16,10 +16,11 @@ import {
 } from "../../kv/index.ts";
 import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { HistoryCursor } from "../history/cursor.ts";
+import type { Change } from "../history/past-versions.ts";
 import { historySegmentsAfter } from "../history/segments.ts";
 import { CurrentCursor, MergedRows, type RowSource, type Step } from "./cursors.ts";
 import { readPage } from "./page-builder.ts";
-import { findRecentDeletes, RecentDeletes } from "./recent-deletes.ts";
+import { findRecentDeletes, growthOf, RecentDeletes, readRecentChanges } from "./recent-deletes.ts";
 import { attachValues, countWithin, type StoredRow } from "./records.ts";
 import { type Opened, type OpenedPast, type StateViews, windowFailure } from "./state-views.ts";
 
@@ -53,6 +54,9 @@ const HISTORY_ROWS_MIN = 4;
 /** Maximum number of steps to find a historical row (see `PastVersions`). */
 const STEPS_PER_PAST_ROW = 8;
 
+/** Skipping this many rows costs about as much as reading one. */
+const SKIPS_PER_ROW = 4;
+
 /** About what an event takes with a short key. */
 const EVENT_BYTES = 64;
 
@@ -78,6 +82,16 @@ export class RangeScanner {
   }
 
   async scan(request: ScanRequest): Promise<ScanResult> {
+    const { revision, countMax, limit, grouping } = request;
+    const countsMore = revision !== null && countMax > limit && grouping === undefined;
+    const count = countsMore ? await this.#countRecent(request, revision) : null;
+    if (count === null) return await this.#scanPage(request);
+    // This fails if a compaction has taken events that the count needed.
+    const page = await this.#scanPage({ ...request, countMax: 0 });
+    return page.type === "failed" ? page : { ...page, count };
+  }
+
+  async #scanPage(request: ScanRequest): Promise<ScanResult> {
     for (;;) {
       const page = await this.#scanRows(request);
       if (page.type === "failed") return page;
@@ -94,7 +108,7 @@ export class RangeScanner {
   async #scanRows(request: ScanRequest): Promise<StoredPage> {
     const opened: Opened = [];
     try {
-      const view = this.#views.open(currentRange(request.start, request.end), opened);
+      const view = this.#openCurrent(request, opened);
       const revision = request.revision ?? view.stats.revision;
       const code = windowFailure(view.stats, revision);
       if (code !== null) return { type: "failed", code, revision: view.stats.revision };
@@ -104,14 +118,12 @@ export class RangeScanner {
       const { rowsPerSlice } = this.#options;
       const isLatest = revision === view.stats.revision;
       if (isLatest) return await this.#page(request, current, { revision, rowsPerSlice });
-      const sinceBytes = (view.stats.revision - revision) * EVENT_BYTES;
-      const isRecent = sinceBytes <= this.#options.recentEventBytes;
-      const recent = isRecent ? this.#openRecent(request, revision, opened) : null;
+      const recent = this.#openRecent(request, revision, opened);
       const past = recent ?? this.#openHistory(request, revision, opened);
       if (past.stats.compactRevision > revision) {
         return { type: "failed", code: "REVISION_COMPACTED", revision: past.stats.revision };
       }
-      const merged = new MergedRows([current, ...past.cursors]);
+      const merged = past.cursors.length === 0 ? current : new MergedRows([current, ...past.cursors]);
       const next = (): Step => {
         const row = merged.next();
         return row == null ? row : past.versions.resolve(row);
@@ -124,16 +136,58 @@ export class RangeScanner {
     }
   }
 
+  #openCurrent({ start, end }: ScanRequest, opened: Opened): ReturnType<StateViews["open"]> {
+    return this.#views.open({ ...currentRange(start, end), sharesMemory: true }, opened);
+  }
+
+  /** Returns null if there are too many events since `revision`. A compaction may have taken some. */
+  #changesSince(request: ScanRequest, revision: Revision, opened: Opened): readonly Change[] | null {
+    const start = eventKey({ revision: toRevision(revision + 1), sub: 0 });
+    const range = { start, end: tagRange(TAG_EVENT).end, sharesMemory: true };
+    const { rows, stats } = this.#views.open(range, opened);
+    const bytesMax = this.#options.recentEventBytes;
+    if ((stats.revision - revision) * EVENT_BYTES > bytesMax) return null;
+    return readRecentChanges(this.#views.engine.path, rows, { ...request, revision, bytesMax });
+  }
+
   /** What was deleted after `revision`; null if there are too many events since. */
   #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
-    const from = toRevision(revision + 1);
-    const range = { start: eventKey({ revision: from, sub: 0 }), end: tagRange(TAG_EVENT).end };
-    const { rows } = this.#views.open(range, opened);
-    const search = { ...request, revision, bytesMax: this.#options.recentEventBytes };
-    const changes = findRecentDeletes(this.#views.engine.path, rows, search);
+    const changes = this.#changesSince(request, revision, opened);
     if (changes === null) return null;
+    const deletes = findRecentDeletes(changes);
     const past = this.#views.openPast(revision, opened);
-    return { ...past, cursors: [new RecentDeletes(past.versions, changes)] };
+    const cursors = deletes.length === 0 ? [] : [new RecentDeletes(past.versions, deletes)];
+    return { ...past, cursors };
+  }
+
+  /**
+   * Counts the keys at a recent revision without reading them: it counts the current ones, and
+   * undoes the changes since. Returns null for any other revision.
+   */
+  async #countRecent(request: ScanRequest, revision: Revision): Promise<number | null> {
+    const opened: Opened = [];
+    try {
+      const { rows, stats } = this.#openCurrent(request, opened);
+      if (windowFailure(stats, revision) !== null) return null;
+      const isLatest = revision === stats.revision;
+      const changes = isLatest ? [] : this.#changesSince(request, revision, opened);
+      if (changes === null) return null;
+      let keys = 0 - growthOf(changes.filter((change) => change.revision <= stats.revision));
+      while (keys < request.countMax) {
+        const skipped = rows.skip(SKIPS_PER_ROW * this.#options.rowsPerSlice);
+        if (skipped === 0) return keys;
+        keys += skipped;
+        await this.#endSlice();
+      }
+      return request.countMax;
+    } finally {
+      for (const rows of opened) rows.close();
+    }
+  }
+
+  async #endSlice(): Promise<void> {
+    await this.#options.defer();
+    this.#assertOpen();
   }
 
   /**
@@ -163,10 +217,7 @@ export class RangeScanner {
     rows: RowSource,
     { revision, rowsPerSlice }: { readonly revision: Revision; readonly rowsPerSlice: number },
   ): Promise<StoredPage> {
-    const endSlice = async (): Promise<void> => {
-      await this.#options.defer();
-      this.#assertOpen();
-    };
+    const endSlice = (): Promise<void> => this.#endSlice();
     const page = await readPage(request, rows, { rowsPerSlice, endSlice });
     return { type: "page", revision, ...page };
   }

@@ -19,18 +19,17 @@ interface Search extends Pick<ScanRequest, "start" | "end"> {
 }
 
 /**
- * Finds the keys of a range that existed at a revision and were deleted after it.
+ * Reads the changes of a range after a revision.
  * @param path of the engine, for errors
  * @param rows over event blocks, at the first one with an event after the revision
- * @returns each key's first change after the revision; null if the events exceed `bytesMax`
+ * @returns null if the events exceed `bytesMax`
  */
-export function findRecentDeletes(
+export function readRecentChanges(
   path: string,
   rows: EngineIterator,
   { start, end, revision, bytesMax }: Search,
 ): readonly Change[] | null {
-  const firstChanges = new Map<string, Change>();
-  const deleted = new Set<Change>();
+  const changes: Change[] = [];
   let bytes = 0;
   // Unlike a watch, this stops in the middle of a revision: one can have megabytes of events.
   for (let [row] = rows.next(1); row !== undefined; [row] = rows.next(1)) {
@@ -39,14 +38,32 @@ export function findRecentDeletes(
     for (const event of decodeRow({ path, key: row.key }, row.value, decodeEventBlock)) {
       const { key } = event;
       if (event.revision <= revision || Buffer.compare(key, start) < 0) continue;
-      if (end.length > 0 && Buffer.compare(key, end) >= 0) continue;
-      const name = Buffer.from(key).toString("latin1");
-      const first = firstChanges.get(name) ?? event;
-      firstChanges.set(name, first);
-      if (event.type === "delete" && first.previousRevision > 0) deleted.add(first);
+      if (end.length === 0 || Buffer.compare(key, end) < 0) changes.push(event);
     }
   }
+  return changes;
+}
+
+/** Returns the first change of each key that existed before these changes and that they delete. */
+export function findRecentDeletes(changes: readonly Change[]): readonly Change[] {
+  const firstChanges = new Map<string, Change>();
+  const deleted = new Set<Change>();
+  for (const change of changes) {
+    const name = Buffer.from(change.key).toString("latin1");
+    const first = firstChanges.get(name) ?? change;
+    firstChanges.set(name, first);
+    if (change.type === "delete" && first.previousRevision > 0) deleted.add(first);
+  }
   return [...deleted];
+}
+
+/** By how much these changes raised the number of keys. */
+export function growthOf(changes: readonly Change[]): number {
+  let keys = 0;
+  for (const { type, previousRevision } of changes) {
+    keys += Number(type === "put") - Number(previousRevision > 0);
+  }
+  return keys;
 }
 
 /** The rows that the deleted keys had at the revision, in key order. */

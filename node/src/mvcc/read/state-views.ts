@@ -2,9 +2,9 @@
  * Consistent views of the applied state while another thread writes it. Each view has the rows and
  * the stats of one moment, so the reader knows which revisions it can read.
  */
-import type { KeyRange, Revision } from "../../kv/index.ts";
+import type { Revision } from "../../kv/index.ts";
 import type { HistoryWindow, ReadFailure } from "../../replica/index.ts";
-import type { Engine, EngineIterator } from "../engine.ts";
+import type { Engine, EngineIterator, EngineRange } from "../engine.ts";
 import { corrupt, decodeRow, type StorageError } from "../errors.ts";
 import { PAST_RANGE, PastVersions } from "../history/past-versions.ts";
 import { blankStats, decodeStats, STATS_KEY, type StateStats } from "../meta.ts";
@@ -32,13 +32,14 @@ export class StateViews {
 
   /** Opens one iterator, reads the stats with it, and then seeks to the range. */
   open(
-    range: KeyRange,
+    range: Pick<EngineRange, "start" | "end" | "sharesMemory">,
     opened: Opened,
   ): { readonly rows: EngineIterator; readonly stats: StateStats } {
     const rows = this.engine.iterate({
       start: STATS_KEY,
       end: range.end,
       cached: true,
+      sharesMemory: range.sharesMemory ?? false,
       batchBytesMax: this.#batchBytesMax,
     });
     opened.push(rows);

@@ -49,8 +49,13 @@ export class IdempotentWriter {
    * Proposes a command, unless it exceeds a quota or an earlier attempt already has a result.
    * @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError
    */
-  async propose(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
-    if (this.#quotas.isEmpty) return await this.#propose(replica, caller, command);
+  propose(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
+    return this.#quotas.isEmpty
+      ? this.#propose(replica, caller, command)
+      : this.#proposeWithinQuotas(replica, caller, command);
+  }
+
+  async #proposeWithinQuotas(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
     let release = (): void => undefined;
     try {
       release = await this.#quotas.hold(replica, command);

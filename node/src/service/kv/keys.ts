@@ -253,14 +253,15 @@ export class Keys {
   }
 
   /** Encrypts and proposes a write that is already authorized. */
-  async #propose(caller: Caller, replica: ReplicaPort, write: Write): Promise<Proposed> {
+  #propose(caller: Caller, replica: ReplicaPort, write: Write): Promise<Proposed> {
+    if (write.type !== "batch") {
+      return this.#writer.propose(replica, caller, seal(write, this.#sealer));
+    }
     const endsAt = performance.now() + caller.deadlineMs;
-    const command =
-      write.type === "batch"
-        ? await sealBatch(write, this.#sealer, this.#tasks)
-        : seal(write, this.#sealer);
-    const timed = { ...caller, deadlineMs: Math.max(1, endsAt - performance.now()) };
-    return await this.#writer.propose(replica, timed, command);
+    return sealBatch(write, this.#sealer, this.#tasks).then((command) => {
+      const timed = { ...caller, deadlineMs: Math.max(1, endsAt - performance.now()) };
+      return this.#writer.propose(replica, timed, command);
+    });
   }
 
   /** @throws ApiError when the write was rejected */
@@ -289,6 +290,6 @@ export class Keys {
 
   #stored(key: Uint8Array, record: KvRecord | undefined): StoredKey | null {
     if (record === undefined) return null;
-    return { metadata: record, value: () => openValue(this.#sealer, key, record.value) };
+    return { metadata: record, value: (scratch) => openValue(this.#sealer, key, record.value, scratch) };
   }
 }

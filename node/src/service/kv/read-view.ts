@@ -5,7 +5,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import type { LimitsConfig } from "../../config/index.ts";
-import { isEmptySpan, nextKey, type RecordMetadata, type Revision } from "../../kv/index.ts";
+import { isEmptySpan, nextKey, type RecordMetadata, type Revision, withValue } from "../../kv/index.ts";
 import type { HistoryWindow, KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import type { Identity, KeyRange } from "../authorization.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
@@ -17,8 +17,11 @@ import { rejectionOf } from "./writes.ts";
 /** An existing key. Its value is decrypted on demand. */
 export interface StoredKey {
   readonly metadata: RecordMetadata;
-  /** @throws ApiError VALUE_UNREADABLE */
-  readonly value: () => Uint8Array;
+  /**
+   * @param scratch memory that the result may use, to save an allocation
+   * @throws ApiError VALUE_UNREADABLE
+   */
+  readonly value: (scratch?: ArrayBuffer) => Uint8Array;
 }
 
 /** A row of a page. */
@@ -33,8 +36,12 @@ export interface Row extends KeyOfRange {
 }
 
 export function toRow(sealer: Sealer, { key, record }: KeyValue): Row {
-  const value = (): Uint8Array => openValue(sealer, key, record.value);
+  const value = (scratch?: ArrayBuffer): Uint8Array => openValue(sealer, key, record.value, scratch);
   return { key, metadata: record, value, valueBytes: record.value.length };
+}
+
+function copyOf({ key, record }: KeyValue): KeyValue {
+  return { key: new Uint8Array(key), record: withValue(record, new Uint8Array(record.value)) };
 }
 
 /** Estimates the memory of a row. Its objects take more than a short key and value do. */
@@ -72,6 +79,8 @@ export interface Scan {
   readonly keysOnly: boolean;
   /** Maximum number of rows. Default: all. */
   readonly limit?: number;
+  /** Gives each row its own memory. Otherwise, a row that is kept keeps its whole page alive. */
+  readonly copies?: boolean;
 }
 
 /** Processes a page while it counts against the memory budget. `more`: the range continues. */
@@ -137,7 +146,7 @@ export class ReadView {
         const last = rows.at(-1);
         left -= rows.length;
         start = more && last !== undefined ? nextKey(last.key) : null;
-        const keys = rows.map((row) => toRow(sealer, row));
+        const keys = rows.map((row) => toRow(sealer, scan.copies ? copyOf(row) : row));
         return tasks.run(() => visit(keys, more));
       });
     }

@@ -118,7 +118,7 @@ export class Selection {
   ): AsyncGenerator<T, void, void> {
     const { range, filter } = this.query;
     const limit = this.query.limit ?? Number.POSITIVE_INFINITY;
-    const scan = { range, keysOnly: this.query.keysOnly && order.target !== "value" };
+    const scan = { range, keysOnly: this.query.keysOnly && order.target !== "value", copies: true };
     let after: Row | undefined;
     let wasStarved = false;
     for (let pass = 1, returned = 0; ; pass += 1) {

@@ -13,6 +13,8 @@ import {
   allComparisons,
   allOperations,
   allPuts,
+  type Command,
+  type ComparedValues,
   type CommandResult,
   type DeleteOperation,
   isRetriedByProposer,
@@ -36,6 +38,8 @@ import { type KeyOfRange, type ReadPorts, ReadView } from "./read-view.ts";
 import { rangeLimitsOf } from "./sizes.ts";
 import {
   type ClientTransaction,
+  type ClientOperation,
+  type ValueComparison,
   checkTransaction,
   permissionsForTransaction,
 } from "./transaction-request.ts";
@@ -111,6 +115,8 @@ interface Responder<T> {
   /** Whether it reads all results into memory, which limits their size. */
   readonly collects: boolean;
   respond(result: TransactionResult<LazyResult>, collector: Collector): Promise<T>;
+  /** Responds with results that have no keys to read. */
+  format(result: TransactionResult<typeof PUT>): Promise<T>;
 }
 
 type Decision = Extract<CommandResult, { readonly type: "transaction" }>;
@@ -141,6 +147,11 @@ type Plan =
   /** It depends on a quota, so it needs a current state. */
   | { readonly type: "catchUp" };
 
+const PUT = { type: "put", previous: null } as const;
+const NONE_DENIED: ReadonlyMap<bigint, ApiError> = new Map();
+const NONE_COMPARED: ReadonlyMap<ValueComparison, ComparedValues> = new Map();
+/** This many puts are encrypted in one step, and their response needs no memory of the budget. */
+const UNREAD_PUTS_MAX = 128;
 const BACKOFF_MS_MAX = 50;
 /** Memory of a comparison or an operation while it runs. It can be far smaller on the wire. */
 const PART_BYTES = 1024;
@@ -186,6 +197,7 @@ export class Transactions {
   ): Promise<T> {
     return this.#run(caller, request, {
       collects: true,
+      format,
       respond: async (result, collector) =>
         await format({ revision: result.revision, ...(await collector.collect(result)) }),
     });
@@ -200,7 +212,7 @@ export class Transactions {
     request: TransactionRequest,
     format: (result: TransactionResult<LazyResult>) => Promise<T>,
   ): Promise<T> {
-    return this.#run(caller, request, { collects: false, respond: format });
+    return this.#run(caller, request, { collects: false, respond: format, format });
   }
 
   async #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
@@ -231,16 +243,24 @@ export class Transactions {
   }
 
   async #write<T>(call: Call, request: ClientTransaction, responder: Responder<T>): Promise<T> {
-    const leases = allPuts(request).flatMap(leasesOfOne);
-    const denied = await this.#ports.leases.findDenied(call.caller, leases);
-    const { result, isRepeated } = await this.#commit({
-      ...call,
-      request,
-      authorize: (put) =>
-        leasesOfOne(put).some(({ lease }) => denied.has(lease)) ? LEASE_DENIED : put,
-      mayOverflow: responder.collects && returnsSeveralValues(request),
-    });
+    const { caller, replica, endsAtMs } = call;
+    const puts = allPuts(request);
+    const denied = puts.some(({ lease }) => lease !== undefined)
+      ? await this.#ports.leases.findDenied(caller, puts.flatMap(leasesOfOne))
+      : NONE_DENIED;
+    const authorize = (put: TransactionPut): TransactionOperation =>
+      typeof put.lease === "bigint" && denied.has(put.lease) ? LEASE_DENIED : put;
+    const mayOverflow = responder.collects && returnsSeveralValues(request);
+    const write = { caller, replica, endsAtMs, request, authorize, mayOverflow };
+    let proposed = await this.#proposeUnread(write, puts);
+    if (proposed === null || needsRetry(proposed.result)) proposed = await this.#commit(write);
+    const { result, isRepeated } = proposed;
     if (result.type === "transaction") {
+      const { revision, succeeded } = result;
+      const branch = succeeded ? request.success : request.failure;
+      if (branch.length <= UNREAD_PUTS_MAX && branch.every(isPlainPut)) {
+        return await responder.format({ revision, succeeded, results: branch.map(() => PUT) });
+      }
       const response = this.#respond(call, { request, decision: result }, responder);
       return await response.catch((error: unknown) => {
         throw responseError(error, result, isRepeated);
@@ -249,6 +269,44 @@ export class Transactions {
     if (result.type !== "failed") throw new Error(`a transaction returned a ${result.type} result`);
     const denials = result.code === "LEASE_NOT_FOUND" ? [...denied.values()] : [];
     throw denials[0] ?? rejectionOf(result.code, result.revision, result.current);
+  }
+
+  /**
+   * Proposes a short transaction that doesn't depend on this node's state, such as all of
+   * Kubernetes'. Returns null for any other: `#commit` then plans it.
+   */
+  #proposeUnread(call: Write, puts: readonly TransactionPut[]): Promise<Proposed> | null {
+    const { sealer, quotas, writer, tasks } = this.#ports;
+    const { request, authorize, mayOverflow } = call;
+    if (mayOverflow || !tasks.hasTime || puts.length > UNREAD_PUTS_MAX) return null;
+    if (puts.some(({ keepsValue }) => keepsValue)) return null;
+    if (allComparisons(request).some(({ target }) => target === "value")) return null;
+    const startedMs = performance.now();
+    const command = this.#toCommand(request, NONE_COMPARED, (put) =>
+      authorize({ ...put, value: sealer.seal(put.key, put.value) }),
+    );
+    tasks.charge(performance.now() - startedMs);
+    if (!quotas.fitsWithoutReplacing(command)) return null;
+    return writer.propose(call.replica, timed(call), command);
+  }
+
+  /** @throws ApiError RANGE_TOO_LARGE */
+  #toCommand(
+    request: ClientTransaction,
+    compared: ReadonlyMap<ValueComparison, ComparedValues>,
+    put: (put: TransactionPut) => TransactionOperation,
+  ): Extract<Command, { readonly type: "transaction" }> {
+    const { limits } = this.#ports;
+    const { keysMax, bytesMax } = rangeLimitsOf(limits);
+    const { comparisons, success, failure } = toLogged(request, {
+      comparison: (one) => (one.target === "value" ? lookUp(compared, one) : one),
+      put,
+      range: ({ revision }) => (revision === undefined ? null : { type: "range", revision }),
+    });
+    const command = { type: "transaction", keysMax, bytesMax, comparisons, success, failure } as const;
+    if (transactionBytes(command) <= limits.bodyBytesMax) return command;
+    const why = `the transaction has more than ${limits.bodyBytesMax} bytes of keys and values`;
+    throw new ApiError("RANGE_TOO_LARGE", why);
   }
 
   async #commit(call: Write): Promise<Proposed> {
@@ -298,25 +356,16 @@ export class Transactions {
     { evaluation, collector }: { readonly evaluation: Evaluation; readonly collector: Collector },
     isCurrent: boolean,
   ): Promise<Plan> {
-    const { limits, quotas } = this.#ports;
+    const { quotas } = this.#ports;
     for (const one of allComparisons(request)) {
       if (one.target === "value") await evaluation.compareValues(one);
     }
     const sealed = await this.#seal(allPuts(request), evaluation.view, collector);
-    const toCommand = (isAllowed: (put: TransactionPut) => boolean) => ({
-      type: "transaction" as const,
-      ...rangeLimitsOf(limits),
-      ...toLogged(request, {
-        comparison: (one) => (one.target === "value" ? lookUp(evaluation.compared, one) : one),
-        put: (put) => (isAllowed(put) ? authorize(lookUp(sealed, put)) : UNEXPECTED_PUT),
-        range: ({ revision }) => (revision === undefined ? null : { type: "range", revision }),
-      }),
-    });
+    const toCommand = (isAllowed: (put: TransactionPut) => boolean) =>
+      this.#toCommand(request, evaluation.compared, (put) =>
+        isAllowed(put) ? authorize(lookUp(sealed, put)) : UNEXPECTED_PUT,
+      );
     const command = toCommand(() => true);
-    if (transactionBytes(command) > limits.bodyBytesMax) {
-      const why = `the transaction has more than ${limits.bodyBytesMax} bytes of keys and values`;
-      throw new ApiError("RANGE_TOO_LARGE", why);
-    }
     const isNearQuota = !quotas.fitsWithoutReplacing(command);
     if (isNearQuota && !isCurrent) return { type: "catchUp" };
     const dependsOnState = isNearQuota || evaluation.compared.size > 0;
@@ -434,6 +483,14 @@ export class Transactions {
 
 const LEASE_DENIED = { type: "reject", code: "LEASE_NOT_FOUND" } as const;
 const UNEXPECTED_PUT = { type: "reject", code: "CONFLICT" } as const;
+
+function needsRetry(result: CommandResult): boolean {
+  return result.type === "failed" && isRetriedByProposer(result.code);
+}
+
+function isPlainPut(operation: ClientOperation): boolean {
+  return operation.type === "put" && !operation.returnsPrevious;
+}
 
 function isOverloaded(error: unknown): boolean {
   return error instanceof ApiError && error.code === "OVERLOADED";

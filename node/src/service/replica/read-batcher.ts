@@ -17,6 +17,11 @@ interface Waiter {
 /** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
 const DEADLINE_STEP_MS = 100;
 
+/** While this many gets wait for barriers, later ones gather, so that barriers stay few. */
+const GATHER_FROM = 16;
+/** A get's deadline only counts once it has a barrier. */
+const GATHER_MS_MAX = 10;
+
 function stepOf(deadlineMs: number): number {
   return Math.ceil(deadlineMs / DEADLINE_STEP_MS);
 }
@@ -43,6 +48,9 @@ export class ReadBatcher {
   readonly #tasks: TaskQueue;
   readonly #keysMax: number;
   #pending: Batch[] = [];
+  /** Gets whose barrier is under way. */
+  #waiting = 0;
+  #gathering: NodeJS.Timeout | undefined;
 
   /** @param keysMax maximum keys per engine call, so that a long batch doesn't block the loop */
   constructor(replica: ReplicaService, tasks: TaskQueue, keysMax: number) {
@@ -67,6 +75,14 @@ export class ReadBatcher {
   }
 
   #flush(): void {
+    if (this.#waiting >= GATHER_FROM) {
+      this.#gathering ??= setTimeout(() => this.#send(), GATHER_MS_MAX);
+    } else this.#send();
+  }
+
+  #send(): void {
+    clearTimeout(this.#gathering);
+    this.#gathering = undefined;
     const batches = this.#pending;
     this.#pending = [];
     for (const batch of batches) {
@@ -78,7 +94,13 @@ export class ReadBatcher {
 
   async #serve({ deadlineMs, waiters }: Batch): Promise<void> {
     const replica = this.#replica;
-    await replica.readBarrier(deadlineMs);
+    this.#waiting += waiters.length;
+    try {
+      await replica.readBarrier(deadlineMs);
+    } finally {
+      this.#waiting -= waiters.length;
+      if (this.#gathering !== undefined) setImmediate(() => this.#flush());
+    }
     let from = 0;
     while (from < waiters.length) {
       const part = waiters.slice(from, from + this.#keysMax);

@@ -1,5 +1,5 @@
 /**
- * The `Engine` on RocksDB, and the only file that uses the binding (npm `rocksdb`, an alias of
+ * The `Engine` on RocksDB, through the binding (npm `rocksdb`, an alias of
  * @nxtedition/rocksdb). It calls the native module directly, because the package's JavaScript is
  * built for callbacks and retains every iterator. One thread opens the directory and writes. Other
  * threads attach to its handle, only read, and must stop before the owner closes.
@@ -22,12 +22,12 @@ import type {
   EngineRow,
   WriteOptions,
 } from "../../mvcc/index.ts";
-import { corrupt, ITERATOR_BATCH_BYTES_MAX, StorageError } from "../../mvcc/index.ts";
+import { corrupt, StorageError } from "../../mvcc/index.ts";
+import { addon } from "../../native/index.ts";
+import { createReads, type DatabaseContext, type RawIterator, type RocksReads } from "./rocksdb-reads.ts";
 import { RocksWal } from "./rocksdb-wal.ts";
 
-type DatabaseContext = ReturnType<typeof binding.db_init>;
 type BatchContext = ReturnType<typeof binding.batch_init>;
-type IteratorContext = ReturnType<typeof binding.iterator_init>;
 
 /** RocksDB's memory, threads and compaction style. */
 export interface RocksOptions {
@@ -108,6 +108,7 @@ function closeDatabase(context: DatabaseContext): Promise<void> {
 export class RocksEngine implements Engine {
   readonly path: string;
   readonly #context: DatabaseContext;
+  readonly #reads: RocksReads;
   /** Of the thread that writes; null in those that only read. */
   readonly #log: RocksWal | null;
   readonly #memtableBytes: number;
@@ -121,6 +122,7 @@ export class RocksEngine implements Engine {
   ) {
     this.path = path;
     this.#context = context;
+    this.#reads = createReads(context, addon.storage);
     this.#log = writer?.log ?? null;
     this.#memtableBytes = writer?.memtableBytes ?? 0;
   }
@@ -150,6 +152,7 @@ export class RocksEngine implements Engine {
         mergeOperator: "uint64add",
       });
       const { memtableBytes } = options;
+      if (process.env["ROCKS"]) addon.storage?.setOptions(binding.db_get_handle(context), Buffer.from(process.env["ROCKS"]));
       return new RocksEngine(path, context, { log: new RocksWal(path), memtableBytes });
     } catch (cause) {
       throw toStorageError(path, "open the state", cause);
@@ -173,8 +176,7 @@ export class RocksEngine implements Engine {
     this.#assertOpen();
     if (keys.length === 0) return [];
     try {
-      const options = msMax === undefined ? undefined : { timeout: msMax };
-      const rows = untilLate(binding.db_get_many_sync(this.#context, keys, options));
+      const rows = this.#reads.getMany(keys, msMax);
       // The first row has no time limit, so that reads make progress on a slow disk.
       return rows.length > 0 ? rows : this.getMany(keys.slice(0, 1));
     } catch (cause) {
@@ -184,18 +186,8 @@ export class RocksEngine implements Engine {
 
   iterate(range: EngineRange): EngineIterator {
     this.#assertOpen();
-    const context = binding.iterator_init(this.#context, {
-      gte: range.start,
-      lt: range.end,
-      reverse: range.reverse ?? false,
-      values: range.values ?? true,
-      fillCache: range.cached ?? false,
-      highWaterMarkBytes: range.batchBytesMax ?? ITERATOR_BATCH_BYTES_MAX,
-      keyEncoding: "buffer",
-      valueEncoding: "buffer",
-    });
     const iterator = new RocksIterator(this.path, range.start, {
-      context,
+      raw: this.#reads.iterate(range),
       onClose: (closed) => this.#iterators.delete(closed),
     });
     this.#iterators.add(iterator);
@@ -319,66 +311,56 @@ class RocksIterator implements EngineIterator {
   readonly #path: string;
   readonly #start: Uint8Array;
   readonly #onClose: (iterator: RocksIterator) => void;
-  #context: IteratorContext | null;
-  #isFinished = false;
+  #raw: RawIterator | null;
 
   constructor(
     path: string,
     start: Uint8Array,
     native: {
-      readonly context: IteratorContext;
+      readonly raw: RawIterator;
       readonly onClose: (iterator: RocksIterator) => void;
     },
   ) {
     this.#path = path;
     this.#start = start;
-    this.#context = native.context;
+    this.#raw = native.raw;
     this.#onClose = native.onClose;
   }
 
   next(rowsMax: number): readonly EngineRow[] {
-    if (this.#context === null)
-      throw new StorageError("CLOSED", `${this.#path}: iterator is closed`);
-    if (this.#isFinished) return [];
+    return toRows(this.#read((raw) => raw.next(rowsMax)));
+  }
+
+  skip(rowsMax: number): number {
+    return this.#read((raw) => raw.skip(rowsMax));
+  }
+
+  #read<T>(read: (raw: RawIterator) => T): T {
+    const raw = this.#requireOpen();
     try {
-      const { rows, finished } = binding.iterator_nextv_sync(this.#context, rowsMax);
-      this.#isFinished = finished;
-      return toRows(rows);
+      return read(raw);
     } catch (cause) {
       throw toStorageError(this.#path, "read a range", cause);
     }
   }
 
   seek(target: Uint8Array): void {
-    if (this.#context === null)
-      throw new StorageError("CLOSED", `${this.#path}: iterator is closed`);
-    // The binding ends the iteration if the target is before the range.
-    const isBefore = Buffer.compare(target, this.#start) < 0;
-    binding.iterator_seek(this.#context, isBefore ? this.#start : target);
-    this.#isFinished = false;
+    this.#requireOpen().seek(Buffer.compare(target, this.#start) < 0 ? this.#start : target);
   }
 
   close(): void {
-    if (this.#context === null) return;
-    binding.iterator_close(this.#context);
-    this.#context = null;
+    this.#raw?.close();
+    this.#raw = null;
     this.#onClose(this);
   }
-}
 
-/** The rows before the first one that wasn't read in time. */
-function untilLate(
-  rows: readonly (Uint8Array | undefined | null)[],
-): readonly (Uint8Array | undefined)[] {
-  const inTime: (Uint8Array | undefined)[] = [];
-  for (const row of rows) {
-    if (row === null) break;
-    inTime.push(row);
+  #requireOpen(): RawIterator {
+    if (this.#raw === null) throw new StorageError("CLOSED", `${this.#path}: iterator is closed`);
+    return this.#raw;
   }
-  return inTime;
 }
 
-/** The binding returns alternating keys and values. */
+/** @param flat keys and values in turn */
 function toRows(flat: readonly (Uint8Array | undefined)[]): readonly EngineRow[] {
   const rows: EngineRow[] = [];
   for (let at = 0; at < flat.length; at += 2) {

@@ -26,6 +26,7 @@ import {
   checkPriority,
   type HeaderBlock,
   HeaderReader,
+  type RequestHeaders,
   toRequestHeaders,
 } from "./request-headers.ts";
 import { Sender } from "./sender.ts";
@@ -103,6 +104,9 @@ export class Connection {
   /** The highest ID that the client has used before the connection began to drain. */
   #lastStreamId = 0;
   #handlers = 0;
+  /** Of the previous request, until the next tick. */
+  #lastFields: HeaderBlock["fields"] = [];
+  #lastHeaders: RequestHeaders | null = null;
   /** The IDs of the streams that have no time limit. */
   readonly #longLived = new Set<number>();
   #extraStreams = 0;
@@ -177,6 +181,7 @@ export class Connection {
   }
 
   tick(elapsedMs: number): void {
+    this.#toHeaders([]);
     const restored = (WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000;
     this.#wastedFrames = Math.max(0, this.#wastedFrames - restored);
     for (const stream of this.#streams.values()) stream.tick(elapsedMs);
@@ -262,7 +267,7 @@ export class Connection {
     }
     if (this.#phase === "draining") return;
     this.#lastStreamId = streamId;
-    const headers = toRequestHeaders(fields, this.#setup.headerNames);
+    const headers = this.#toHeaders(fields);
     const isFull =
       this.#streams.size >= STREAMS_MAX + this.#extraStreams ||
       this.#handlers >= HANDLERS_MAX + this.#extraStreams;
@@ -283,6 +288,16 @@ export class Connection {
     if (stream.idleMsMax === Number.POSITIVE_INFINITY) this.#addLongLived(streamId);
     const errorCode = endsStream ? stream.receive(noBytes, 0, true) : null;
     if (errorCode !== null) this.#reset(streamId, errorCode);
+  }
+
+  /** Calls often repeat the previous call's fields from the HPACK table, and share its headers. */
+  #toHeaders(fields: HeaderBlock["fields"]): RequestHeaders | null {
+    const last = this.#lastFields;
+    if (fields.length !== last.length || fields.some((field, at) => field !== last[at])) {
+      this.#lastFields = fields;
+      this.#lastHeaders = toRequestHeaders(fields, this.#setup.headerNames);
+    }
+    return this.#lastHeaders;
   }
 
   #addLongLived(streamId: number): void {

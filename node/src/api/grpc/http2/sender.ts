@@ -35,6 +35,8 @@ export class Response {
   headers: Buffer | null = null;
   /** The header block that ends the stream. */
   trailers: Buffer | null = null;
+  /** Whether it's in the sender's set of ready responses, which is slower to ask. */
+  isReady = false;
   #pieces: Uint8Array[] = [];
   #bytes = 0;
 
@@ -124,6 +126,7 @@ export class Sender {
 
   /** Call it after each change of a response or its window. */
   offer(response: Response): void {
+    if (response.isReady) return;
     if (response.headers === null) {
       if (response.bytes === 0 ? response.trailers === null : response.windowBytes <= 0) return;
       if (response.bytes > 0 && this.#windowBytes === 0) {
@@ -131,13 +134,15 @@ export class Sender {
         return;
       }
     }
+    response.isReady = true;
     this.#ready.add(response);
     this.#schedule();
   }
 
   withdraw(response: Response): void {
-    this.#ready.delete(response);
-    this.#starved.delete(response);
+    if (response.isReady) this.#ready.delete(response);
+    response.isReady = false;
+    if (this.#starved.size > 0) this.#starved.delete(response);
     response.discard();
   }
 
@@ -189,6 +194,7 @@ export class Sender {
     for (const response of this.#ready) {
       if (at >= WRITE_BYTES) break;
       this.#ready.delete(response);
+      response.isReady = false;
       at = this.#sendNext(response, at);
     }
     return at === 0 ? null : ownCopy(scratch.subarray(0, at));

@@ -10,8 +10,11 @@ export const LINGER_MS = 5_000;
 
 /** Is called while frames are read or written, so it must not throw. */
 export interface StreamListener {
-  /** @param piece is valid only during this call */
-  received(piece: Buffer): void;
+  /**
+   * @param piece is valid only during this call
+   * @param isLast `ended` follows at once
+   */
+  received(piece: Buffer, isLast?: boolean): void;
   /** The request is complete. */
   ended(): void;
   /** The stream takes more of the response. */
@@ -143,7 +146,7 @@ export class Stream implements ServerStream {
       this.requestMore();
     } else {
       if (piece.length > 0) this.#idleMs = 0;
-      this.listener?.received(piece);
+      this.listener?.received(piece, isLast);
       if (isLast) this.listener?.ended();
     }
     if (isLast && !this.#isSending) this.close();

@@ -1,0 +1,55 @@
+/** AES-256-GCM with one key (NIST SP 800-38D), by the native add-on or by node:crypto. */
+import { createCipheriv, createDecipheriv, createSecretKey } from "node:crypto";
+import type { CipherAddon } from "../native/index.ts";
+
+export const NONCE_BYTES = 12;
+export const TAG_BYTES = 16;
+const ALGORITHM = "aes-256-gcm";
+const TAG_LENGTH = { authTagLength: TAG_BYTES };
+
+/**
+ * `header` is the nonce, followed by the additional data. `record` ends with a ciphertext as long
+ * as `plain`, and its tag.
+ */
+export interface Gcm {
+  /** Fills the end of `record`. */
+  seal(header: Uint8Array, plain: Uint8Array, record: Uint8Array): void;
+  /** Fills `plain`. If authentication fails, it fills it with zeros and returns false. */
+  open(header: Uint8Array, plain: Uint8Array, record: Uint8Array): boolean;
+}
+
+/** @param native null: node:crypto, which expands the key again for every value */
+export function createGcm(key: Uint8Array, native: CipherAddon | null): Gcm {
+  if (native === null) return createPortableGcm(key);
+  const cipher = native.createCipher(key);
+  return {
+    seal: (header, plain, record) => native.seal(cipher, header, plain, record),
+    open: (header, plain, record) => native.open(cipher, header, plain, record),
+  };
+}
+
+function createPortableGcm(bytes: Uint8Array): Gcm {
+  const key = createSecretKey(bytes);
+  return {
+    seal(header, plain, record) {
+      const cipher = createCipheriv(ALGORITHM, key, header.subarray(0, NONCE_BYTES), TAG_LENGTH);
+      const tagAt = record.length - TAG_BYTES;
+      record.set(cipher.setAAD(header.subarray(NONCE_BYTES)).update(plain), tagAt - plain.length);
+      cipher.final();
+      record.set(cipher.getAuthTag(), tagAt);
+    },
+    open(header, plain, record) {
+      const cipher = createDecipheriv(ALGORITHM, key, header.subarray(0, NONCE_BYTES), TAG_LENGTH);
+      const tagAt = record.length - TAG_BYTES;
+      cipher.setAAD(header.subarray(NONCE_BYTES)).setAuthTag(record.subarray(tagAt));
+      plain.set(cipher.update(record.subarray(tagAt - plain.length, tagAt)));
+      try {
+        cipher.final();
+        return true;
+      } catch {
+        plain.fill(0);
+        return false;
+      }
+    },
+  };
+}

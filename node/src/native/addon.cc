@@ -1,0 +1,339 @@
+// The hot paths of the cipher and of RocksDB, as a Node-API add-on. addon.ts documents the
+// functions, and docs/adr/0012-native-addon.md explains the design.
+//
+// It contains no library. OpenSSL is Node's, and RocksDB is the one in the `rocksdb` package.
+// Every argument is checked, except that a database must be open: RocksEngine ensures that.
+#include <node_api.h>
+#include <openssl/err.h>
+#include <openssl/evp.h>
+
+#include <climits>
+#include <cstring>
+#include <memory>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#ifdef WITH_ROCKSDB
+#include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
+#endif
+
+namespace {
+
+using Bytes = std::span<uint8_t>;
+
+void Require(bool condition, const char* message) {
+  if (!condition) throw std::runtime_error(message);
+}
+
+void Check(napi_status status) { Require(status == napi_ok, "invalid argument"); }
+
+// The arguments and the result of one call.
+class Call {
+ public:
+  Call(napi_env env, napi_callback_info info) : env_(env) {
+    size_t count = std::size(arguments_);
+    Check(napi_get_cb_info(env, info, &count, arguments_, nullptr, nullptr));
+  }
+
+  uint32_t Number(int at) const {
+    uint32_t number;
+    Check(napi_get_value_uint32(env_, arguments_[at], &number));
+    return number;
+  }
+
+  uint64_t BigInt(int at) const {
+    uint64_t number;
+    bool is_lossless;
+    Check(napi_get_value_bigint_uint64(env_, arguments_[at], &number, &is_lossless));
+    return number;
+  }
+
+  Bytes Buffer(int at) const {
+    void* data;
+    size_t size;
+    Check(napi_get_buffer_info(env_, arguments_[at], &data, &size));
+    Require(size <= INT_MAX, "a buffer is too long");
+    return {static_cast<uint8_t*>(data), size};
+  }
+
+  template <typename T>
+  T& Unwrap(int at) const {
+    bool matches;
+    void* object;
+    Check(napi_get_value_external(env_, arguments_[at], &object));
+    Check(napi_check_object_type_tag(env_, arguments_[at], &T::kTag, &matches));
+    Require(matches, "invalid argument");
+    return *static_cast<T*>(object);
+  }
+
+  // Hands an object to the garbage collector.
+  template <typename T>
+  napi_value Wrap(std::unique_ptr<T> object) const {
+    napi_value result;
+    auto destroy = [](napi_env, void* data, void*) { delete static_cast<T*>(data); };
+    Check(napi_create_external(env_, object.get(), destroy, nullptr, &result));
+    object.release();
+    Check(napi_type_tag_object(env_, result, &T::kTag));
+    return result;
+  }
+
+  napi_value NewBoolean(bool value) const {
+    napi_value result;
+    Check(napi_get_boolean(env_, value, &result));
+    return result;
+  }
+
+  napi_value NewNumber(uint32_t value) const {
+    napi_value result;
+    Check(napi_create_uint32(env_, value, &result));
+    return result;
+  }
+
+  napi_value NewBuffer(size_t size, char** data) const {
+    napi_value result;
+    Check(napi_create_buffer(env_, size, reinterpret_cast<void**>(data), &result));
+    return result;
+  }
+
+ private:
+  napi_env env_;
+  napi_value arguments_[6];
+};
+
+// Exports a function, and turns its exceptions into JavaScript errors.
+template <napi_value (*function)(const Call&)>
+napi_property_descriptor Export(const char* name) {
+  napi_callback callback = [](napi_env env, napi_callback_info info) -> napi_value {
+    try {
+      return function(Call(env, info));
+    } catch (const std::exception& error) {
+      napi_throw_error(env, nullptr, error.what());
+      return nullptr;
+    }
+  };
+  return {name, nullptr, callback, nullptr, nullptr, nullptr, napi_enumerable, nullptr};
+}
+
+// AES-256-GCM
+
+constexpr size_t kKeyBytes = 32, kNonceBytes = 12, kTagBytes = 16;
+
+struct Cipher {
+  static constexpr napi_type_tag kTag = {0x6b76636c75737465, 1};
+  EVP_CIPHER_CTX* const context = EVP_CIPHER_CTX_new();
+  ~Cipher() { EVP_CIPHER_CTX_free(context); }
+};
+
+napi_value CreateCipher(const Call& call) {
+  Bytes key = call.Buffer(0);
+  Require(key.size() == kKeyBytes, "a key must have 32 bytes");
+  auto cipher = std::make_unique<Cipher>();
+  Require(cipher->context && EVP_EncryptInit_ex(cipher->context, EVP_aes_256_gcm(), nullptr,
+                                                key.data(), nullptr),
+          "AES-256-GCM is unavailable");
+  return call.Wrap(std::move(cipher));
+}
+
+// Seals `plain` into the end of `record`, or opens the end of `record` into `plain`.
+template <bool seals>
+napi_value Crypt(const Call& call) {
+  EVP_CIPHER_CTX* context = call.Unwrap<Cipher>(0).context;
+  Bytes header = call.Buffer(1), plain = call.Buffer(2), record = call.Buffer(3);
+  Require(header.size() >= kNonceBytes, "the nonce is too short");
+  Require(record.size() >= plain.size() + kTagBytes, "the record is too short");
+  Bytes additional = header.subspan(kNonceBytes);
+  uint8_t* tag = record.last(kTagBytes).data();
+  uint8_t* sealed = tag - plain.size();
+  uint8_t unused[EVP_MAX_BLOCK_LENGTH];
+  int written;
+  bool ok =
+      EVP_CipherInit_ex(context, nullptr, nullptr, nullptr, header.data(), seals) > 0 &&
+      EVP_CipherUpdate(context, nullptr, &written, additional.data(), additional.size()) > 0 &&
+      (plain.empty() || EVP_CipherUpdate(context, seals ? sealed : plain.data(), &written,
+                                         seals ? plain.data() : sealed, plain.size()) > 0) &&
+      (seals || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, kTagBytes, tag) > 0) &&
+      EVP_CipherFinal_ex(context, unused, &written) > 0 &&
+      (!seals || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, kTagBytes, tag) > 0);
+  if (!ok) {
+    // Node would blame its next TLS operation for an error that stays in the queue.
+    ERR_clear_error();
+    Require(!seals, "encryption failed");
+    std::fill(plain.begin(), plain.end(), 0);
+  }
+  return call.NewBoolean(ok);
+}
+
+#ifdef WITH_ROCKSDB
+
+// The first members of `Database` in the package's binding.cc. scripts/addon.ts pins its version.
+struct Database {
+  const std::string location;
+  std::unique_ptr<rocksdb::DB> db;
+};
+
+rocksdb::DB& DatabaseOf(const Call& call) {
+  auto* database = reinterpret_cast<Database*>(call.BigInt(0));
+  Require(database && database->db, "the database is closed");
+  return *database->db;
+}
+
+void Check(const rocksdb::Status& status) {
+  if (!status.ok()) throw std::runtime_error(status.ToString());
+}
+
+rocksdb::Slice ToSlice(Bytes bytes) {
+  Require(!bytes.empty(), "a key is empty");
+  return {reinterpret_cast<char*>(bytes.data()), bytes.size()};
+}
+
+// In a packed list, each item follows its length.
+using Length = int32_t;
+constexpr Length kMissing = -1;
+
+std::vector<rocksdb::Slice> Unpack(Bytes packed) {
+  std::vector<rocksdb::Slice> items;
+  while (!packed.empty()) {
+    Length length;
+    Require(packed.size() >= sizeof length, "a packed list is truncated");
+    memcpy(&length, packed.data(), sizeof length);
+    packed = packed.subspan(sizeof length);
+    Require(static_cast<size_t>(length) <= packed.size(), "a packed list is truncated");
+    items.push_back(ToSlice(packed.first(length)));
+    packed = packed.subspan(length);
+  }
+  return items;
+}
+
+napi_value GetMany(const Call& call) {
+  rocksdb::DB& db = DatabaseOf(call);
+  std::vector<rocksdb::Slice> keys = Unpack(call.Buffer(1));
+  rocksdb::ReadOptions options;
+  if (uint64_t ms = call.Number(2)) {
+    options.deadline = std::chrono::microseconds(db.GetEnv()->NowMicros() + 1000 * ms);
+  }
+  std::vector<rocksdb::PinnableSlice> values(keys.size());
+  std::vector<rocksdb::Status> statuses(keys.size());
+  db.MultiGet(options, db.DefaultColumnFamily(), keys.size(), keys.data(), values.data(),
+              statuses.data());
+  size_t count = 0, size = 0;
+  for (; count < keys.size() && !statuses[count].IsTimedOut(); count++) {
+    if (statuses[count].IsNotFound()) values[count].Reset();
+    else Check(statuses[count]);
+    size += sizeof(Length) + values[count].size();
+  }
+  char* to;
+  napi_value result = call.NewBuffer(size, &to);
+  for (size_t at = 0; at < count; at++) {
+    Length length = statuses[at].ok() ? values[at].size() : kMissing;
+    memcpy(to, &length, sizeof length);
+    to = std::copy_n(values[at].data(), values[at].size(), to + sizeof length);
+  }
+  return result;
+}
+
+struct Scan {
+  static constexpr napi_type_tag kTag = {0x6b76636c75737465, 2};
+  std::string end;
+  rocksdb::Slice bound;
+  // Only CloseScan deletes it. A finalizer could run after the database has closed.
+  rocksdb::Iterator* iterator = nullptr;
+  // The iterator advances as late as possible, because it may have to skip many tombstones.
+  bool is_row_returned = false;
+
+  rocksdb::Iterator& Rows() const {
+    Require(iterator, "the scan is closed");
+    return *iterator;
+  }
+
+  // Returns false at the end.
+  bool Advance() {
+    if (is_row_returned) Rows().Next();
+    is_row_returned = Rows().Valid();
+    if (!is_row_returned) Check(iterator->status());
+    return is_row_returned;
+  }
+};
+
+napi_value OpenScan(const Call& call) {
+  auto scan = std::make_unique<Scan>();
+  scan->end = ToSlice(call.Buffer(1)).ToString();
+  scan->bound = scan->end;
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &scan->bound;
+  options.fill_cache = call.Number(2) != 0;
+  options.background_purge_on_iterator_cleanup = true;
+  scan->iterator = DatabaseOf(call).NewIterator(options);
+  return call.Wrap(std::move(scan));
+}
+
+napi_value SeekScan(const Call& call) {
+  Scan& scan = call.Unwrap<Scan>(0);
+  scan.Rows().Seek(ToSlice(call.Buffer(1)));
+  scan.is_row_returned = false;
+  return nullptr;
+}
+
+napi_value ReadScan(const Call& call) {
+  Scan& scan = call.Unwrap<Scan>(0);
+  rocksdb::Iterator& rows = scan.Rows();
+  size_t rows_max = call.Number(1), bytes_max = call.Number(2);
+  std::string packed;
+  for (size_t count = 0; count < rows_max && packed.size() <= bytes_max; count++) {
+    if (!scan.Advance()) break;
+    for (const rocksdb::Slice& item : {rows.key(), rows.value()}) {
+      Length length = item.size();
+      packed.append(reinterpret_cast<char*>(&length), sizeof length).append(item.ToStringView());
+    }
+  }
+  char* to;
+  napi_value result = call.NewBuffer(packed.size(), &to);
+  std::copy(packed.begin(), packed.end(), to);
+  return result;
+}
+
+napi_value SkipScan(const Call& call) {
+  Scan& scan = call.Unwrap<Scan>(0);
+  uint32_t count = 0, rows_max = call.Number(1);
+  while (count < rows_max && scan.Advance()) count++;
+  return call.NewNumber(count);
+}
+
+napi_value CloseScan(const Call& call) {
+  Scan& scan = call.Unwrap<Scan>(0);
+  delete scan.iterator;
+  scan.iterator = nullptr;
+  return nullptr;
+}
+
+napi_value SetOptions(const Call& call) {
+  std::unordered_map<std::string, std::string> options;
+  Check(rocksdb::StringToMap(ToSlice(call.Buffer(1)).ToString(), &options));
+  Check(DatabaseOf(call).SetOptions(options));
+  return nullptr;
+}
+
+#endif
+
+}  // namespace
+
+NAPI_MODULE_INIT() {
+  const napi_property_descriptor functions[] = {
+      Export<CreateCipher>("createCipher"),
+      Export<Crypt<true>>("seal"),
+      Export<Crypt<false>>("open"),
+#ifdef WITH_ROCKSDB
+      Export<GetMany>("getMany"),
+      Export<OpenScan>("openScan"),
+      Export<SeekScan>("seekScan"),
+      Export<ReadScan>("readScan"),
+      Export<SkipScan>("skipScan"),
+      Export<CloseScan>("closeScan"),
+      Export<SetOptions>("setOptions"),
+#endif
+  };
+  napi_status status = napi_define_properties(env, exports, std::size(functions), functions);
+  return status == napi_ok ? exports : nullptr;
+}

@@ -1,0 +1,63 @@
+/**
+ * Loads the optional native add-on (addon.cc), which scripts/addon.ts builds. Without it, crypto/
+ * and storage/engine/ do the same more slowly. Every function throws an Error for a bad argument.
+ */
+import module from "node:module";
+
+type Cipher = { readonly __native: "cipher" };
+type Scan = { readonly __native: "scan" };
+
+/** The arguments are those of `Gcm` (crypto/gcm.ts). */
+type Crypt = (cipher: Cipher, ...buffers: [Uint8Array, Uint8Array, Uint8Array]) => boolean;
+
+/** AES-256-GCM with a context that keeps the expanded key. */
+export interface CipherAddon {
+  createCipher(key: Uint8Array): Cipher;
+  readonly seal: Crypt;
+  readonly open: Crypt;
+}
+
+/**
+ * Reads RocksDB with one allocation for each call. `database` is the binding's handle, and must be
+ * open. In a packed list, each item follows its length (int32, little-endian; -1: missing).
+ */
+export interface StorageAddon {
+  /** Returns the packed values of packed keys, up to the first one after `msMax` (0: no limit). */
+  getMany(database: bigint, keys: Uint8Array, msMax: number): Buffer;
+  /** Creates an iterator that stops before `end`. It must be closed before the database. */
+  openScan(database: bigint, end: Uint8Array, fillsCache: 0 | 1): Scan;
+  seekScan(scan: Scan, key: Uint8Array): void;
+  /** Returns packed keys and values in turn. It stops after the row that exceeds `bytesMax`. */
+  readScan(scan: Scan, rowsMax: number, bytesMax: number): Buffer;
+  /** Skips up to `rowsMax` rows, and returns their number. */
+  skipScan(scan: Scan, rowsMax: number): number;
+  closeScan(scan: Scan): void;
+  /** Calls `DB::SetOptions` with text of the form `name=value;name=value`. */
+  setOptions(database: bigint, options: Uint8Array): void;
+}
+
+/** The parts of the add-on. Each is null if it's unavailable. */
+export interface Addon {
+  readonly cipher: CipherAddon | null;
+  readonly storage: StorageAddon | null;
+  /** Why it didn't load; empty if it did. */
+  readonly problem: string;
+}
+
+function load(path: string): Addon {
+  if (path === "off") return { cipher: null, storage: null, problem: "KV_ADDON is off" };
+  const requireHere = module.createRequire(import.meta.url);
+  try {
+    // The add-on links to this library by name, so it must be loaded first.
+    requireHere("rocksdb/binding.js");
+    const loaded: CipherAddon | (CipherAddon & StorageAddon) = requireHere(path);
+    return { cipher: loaded, storage: "getMany" in loaded ? loaded : null, problem: "" };
+  } catch (error) {
+    return { cipher: null, storage: null, problem: String(error).replace(/\n.*/s, "") };
+  }
+}
+
+/** The environment variable `KV_ADDON` names another build, or is `off`. */
+export const addon: Addon = load(
+  process.env["KV_ADDON"] || `rocksdb/addon/${process.platform}-${process.arch}.node`,
+);

@@ -1,0 +1,2 @@
+/** The optional native add-on. */
+export { addon, type CipherAddon, type StorageAddon } from "./addon.ts";

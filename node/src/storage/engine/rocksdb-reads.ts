@@ -1,0 +1,122 @@
+/** Reads of RocksDB, by the binding or by the native add-on. Both throw RocksDB's own errors. */
+import binding from "rocksdb/binding.js";
+import { type EngineRange, ITERATOR_BATCH_BYTES_MAX } from "../../mvcc/index.ts";
+import type { StorageAddon } from "../../native/index.ts";
+
+export type DatabaseContext = ReturnType<typeof binding.db_init>;
+type Items = readonly (Uint8Array | undefined)[];
+
+/** Like `EngineIterator`, but it must be open, and a target must not be before its range. */
+export interface RawIterator {
+  /** Returns keys and values in turn. */
+  next(rowsMax: number): Items;
+  skip(rowsMax: number): number;
+  seek(target: Uint8Array): void;
+  close(): void;
+}
+
+/** The database must be open. */
+export interface RocksReads {
+  /** Returns the values before the first one that wasn't read within `msMax`. */
+  getMany(keys: readonly Uint8Array[], msMax: number | undefined): Items;
+  iterate(range: EngineRange): RawIterator;
+}
+
+/** @param native null: the binding, which allocates a buffer for every key and value */
+export function createReads(context: DatabaseContext, native: StorageAddon | null): RocksReads {
+  if (native === null) {
+    return {
+      getMany: (keys, timeout) =>
+        untilLate(binding.db_get_many_sync(context, keys, timeout ? { timeout } : undefined)),
+      iterate: (range) => iterateByRow(context, range),
+    };
+  }
+  const handle = binding.db_get_handle(context);
+  return {
+    getMany: (keys, msMax = 0) => unpack(native.getMany(handle, pack(keys), msMax)),
+    iterate: (range) =>
+      range.sharesMemory && !range.reverse && range.values !== false
+        ? iteratePacked(native, handle, range)
+        : iterateByRow(context, range),
+  };
+}
+
+function untilLate(rows: readonly (Uint8Array | undefined | null)[]): Items {
+  const inTime: (Uint8Array | undefined)[] = [];
+  for (const row of rows) {
+    if (row === null) break;
+    inTime.push(row);
+  }
+  return inTime;
+}
+
+function iterateByRow(context: DatabaseContext, range: EngineRange): RawIterator {
+  const iterator = binding.iterator_init(context, {
+    gte: range.start,
+    lt: range.end,
+    reverse: range.reverse ?? false,
+    values: range.values ?? true,
+    fillCache: range.cached ?? false,
+    highWaterMarkBytes: range.batchBytesMax ?? ITERATOR_BATCH_BYTES_MAX,
+    keyEncoding: "buffer",
+    valueEncoding: "buffer",
+  });
+  let isFinished = false;
+  return {
+    next(rowsMax) {
+      if (isFinished) return [];
+      const { rows, finished } = binding.iterator_nextv_sync(iterator, rowsMax);
+      isFinished = finished;
+      return rows;
+    },
+    skip(rowsMax) {
+      return this.next(rowsMax).length / 2;
+    },
+    seek(target) {
+      binding.iterator_seek(iterator, target);
+      isFinished = false;
+    },
+    close: () => binding.iterator_close(iterator),
+  };
+}
+
+function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange): RawIterator {
+  const { start, end, cached, batchBytesMax = ITERATOR_BATCH_BYTES_MAX } = range;
+  const scan = native.openScan(handle, end, cached ? 1 : 0);
+  native.seekScan(scan, start);
+  return {
+    next: (rowsMax) => unpack(native.readScan(scan, rowsMax, batchBytesMax)),
+    skip: (rowsMax) => native.skipScan(scan, rowsMax),
+    seek: (target) => native.seekScan(scan, target),
+    close: () => native.closeScan(scan),
+  };
+}
+
+const LENGTH_BYTES = 4;
+const scratch = Buffer.allocUnsafeSlow(64 * 1024);
+
+/** The result is valid until the next call. */
+function pack(items: readonly Uint8Array[]): Uint8Array {
+  let bytes = 0;
+  for (const item of items) bytes += LENGTH_BYTES + item.length;
+  const packed = bytes <= scratch.length ? scratch : Buffer.allocUnsafeSlow(bytes);
+  let at = 0;
+  for (const item of items) {
+    at = packed.writeInt32LE(item.length, at);
+    packed.set(item, at);
+    at += item.length;
+  }
+  return packed.subarray(0, at);
+}
+
+function unpack(packed: Buffer): Items {
+  const { buffer, byteOffset } = packed;
+  const items: (Uint8Array | undefined)[] = [];
+  for (let at = 0; at < packed.length; ) {
+    const length = packed.readInt32LE(at);
+    at += LENGTH_BYTES;
+    items.push(length < 0 ? undefined : new Uint8Array(buffer, byteOffset + at, length));
+    at += Math.max(0, length);
+  }
+  return items;
+}
