@@ -1,9 +1,8 @@
 /**
  * `make bench`: three nodes of KVCluster and, where an etcd binary is found, three members of etcd
- * on the same disk with fsync on, driven in alternating rounds with the same load, part by part; at
- * the end the table of the goals. `--only peak,pages` runs some parts, `--quick` shows in seconds
- * that each works, `--write` puts the sections that ran, and their rows of the table, into
- * docs/reports/benchmarks.md.
+ * on the same disk with fsync on, driven in alternating rounds with the same load, part by part;
+ * by default only with etcd's Go client. `--only peak,pages` or `--only all` runs other parts,
+ * `--quick` shows in seconds that each works, and `--write` puts the results into the docs.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir, totalmem } from "node:os";
@@ -26,13 +25,13 @@ import { pagesPart } from "./compare/parts/pages.ts";
 import { peakPart } from "./compare/parts/peak.ts";
 import { throughputPart } from "./compare/parts/throughput.ts";
 import { tlsPart } from "./compare/parts/tls.ts";
-import { commitMeasured, publish, publishedText } from "./compare/publish.ts";
+import { commitMeasured, publish, publishChart, publishedText } from "./compare/publish.ts";
 import { FULL, QUICK, type Sizes } from "./compare/sizes.ts";
 
 const { values: flags } = parseArgs({
   options: {
-    /** Names of parts, with commas; empty: all of them. */
-    only: { type: "string", default: "" },
+    /** Names of parts, with commas, or `all`. */
+    only: { type: "string", default: "go" },
     quick: { type: "boolean", default: false },
     write: { type: "boolean", default: false },
     directory: { type: "string", default: tmpdir() },
@@ -72,7 +71,7 @@ const parts: readonly Part[] = [
 
 /** @throws RangeError on a part that there is not */
 function chosenParts(): readonly Part[] {
-  if (flags.only === "") return parts;
+  if (flags.only === "all") return parts;
   return flags.only.split(",").map((name) => {
     const part = parts.find((one) => one.name === name);
     const names = parts.map((one) => one.name).join(", ");
@@ -133,11 +132,12 @@ try {
     const made = await report(part, context);
     measurements.push(...made.measurements);
     if (!flags.write) continue;
+    if (made.chart !== undefined) publishChart(made.chart);
     publish(part.name, `Measured at ${commit}, ${when}.\n\n${made.text}`);
   }
   const before = flags.write ? publishedText("goals") : "";
   const goals = goalTable(measurements, commit, before);
-  say(`\n${goals}`);
+  if (measurements.length > 0) say(`\n${goals}`);
   if (flags.write) {
     publish("goals", goals);
     publish("settings", settings(etcd));

@@ -45,7 +45,7 @@ export function buildAddon(
 ): string {
   const include = join(process.execPath, "../../include");
   const args = [
-    ...["-std=c++20", "-Wall", "-DNDEBUG", "-shared", "-fPIC", "-fvisibility=hidden", ...flags],
+    ...["-std=c++20", "-Wall", "-shared", "-fPIC", "-fvisibility=hidden", ...flags],
     // A missing symbol must fail the load, not a later call.
     "-Wl,-z,now",
     ...["-I", join(include, "node"), "-I", include, source, ...storageFlags(arch)],

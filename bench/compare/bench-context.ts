@@ -27,6 +27,8 @@ export interface BenchContext {
 export interface PartReport {
   /** Markdown: what was done, and its tables. */
   readonly text: string;
+  /** An SVG file. */
+  readonly chart?: string;
   /** For the table of goals. */
   readonly measurements: readonly Measurement[];
 }

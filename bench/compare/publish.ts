@@ -1,9 +1,17 @@
-/** Puts what was measured into docs/reports/benchmarks.md, each part between marks of its own. */
+/** Puts what was measured into the benchmarks' pages, each part between marks of its own. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const DOCUMENT = fileURLToPath(new URL("../../docs/reports/benchmarks.md", import.meta.url));
+const DOCS = fileURLToPath(new URL("../../docs/", import.meta.url));
+
+function documentOf(name: string): string {
+  return `${DOCS}${name === "go" ? "" : "reports/"}benchmarks.md`;
+}
+
+export function publishChart(svg: string): void {
+  writeFileSync(`${DOCS}images/benchmark.svg`, svg);
+}
 
 /** The part that is simulated has a command of its own. */
 function commandOf(name: string): string {
@@ -20,7 +28,7 @@ function end(name: string): string {
 
 /** What stands between the marks of a part; empty when the document has none. */
 export function publishedText(name: string): string {
-  const document = readFileSync(DOCUMENT, "utf8");
+  const document = readFileSync(documentOf(name), "utf8");
   const from = document.indexOf(begin(name));
   const to = document.indexOf(end(name));
   return from === -1 || to < from ? "" : document.slice(from + begin(name).length, to).trim();
@@ -28,14 +36,14 @@ export function publishedText(name: string): string {
 
 /** @throws Error when the document has no marks for the part */
 export function publish(name: string, text: string): void {
-  const document = readFileSync(DOCUMENT, "utf8");
+  const document = readFileSync(documentOf(name), "utf8");
   const from = document.indexOf(begin(name));
   const to = document.indexOf(end(name));
   if (from === -1 || to < from) {
-    throw new Error(`docs/reports/benchmarks.md has no "${begin(name)}" before "${end(name)}"`);
+    throw new Error(`${documentOf(name)} has no "${begin(name)}" before "${end(name)}"`);
   }
   const head = document.slice(0, from + begin(name).length);
-  writeFileSync(DOCUMENT, `${head}\n\n${text.trim()}\n\n${document.slice(to)}`);
+  writeFileSync(documentOf(name), `${head}\n\n${text.trim()}\n\n${document.slice(to)}`);
 }
 
 function git(...command: readonly string[]): string {

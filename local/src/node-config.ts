@@ -70,6 +70,13 @@ const decidedHere = [
   "KVCLUSTER_TLS_CLIENT_CA_FILE",
 ];
 
+/** From node/Containerfile and the operator. Without them, a busy node takes half as much again. */
+const MEMORY_AS_IN_PODS = {
+  MALLOC_ARENA_MAX: "2",
+  MALLOC_MMAP_THRESHOLD_: "262144",
+  NODE_OPTIONS: "--max-semi-space-size=16",
+};
+
 /**
  * The environment of a node: everything else may be set for all nodes at once. In a clone the code
  * that Node compiled is kept inside the clone, so that three nodes start as fast as one.
@@ -82,5 +89,5 @@ export function nodeEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const passed = Object.entries(env).filter(
     ([name]) => !decidedHere.some((known) => name.startsWith(known)),
   );
-  return { ...cache, ...Object.fromEntries(passed) };
+  return { ...MEMORY_AS_IN_PODS, ...cache, ...Object.fromEntries(passed) };
 }

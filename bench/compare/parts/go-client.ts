@@ -7,6 +7,7 @@ import { ApiServer, apiServerPolicies } from "../api-server.ts";
 import {
   type BenchContext,
   type Both,
+  mebibytes,
   milliseconds,
   type Part,
   type PartReport,
@@ -15,8 +16,9 @@ import {
   showRatio,
   withBoth,
 } from "../bench-context.ts";
+import { ratioChart } from "../chart.ts";
 import { inRounds } from "../rounds.ts";
-import { cpuSeconds, PORT_OFFSET, type RunningSystem } from "../running-system.ts";
+import { cpuSeconds, PORT_OFFSET, residentBytes, type RunningSystem } from "../running-system.ts";
 import { table } from "../table.ts";
 import { createTlsFiles } from "../tls-files.ts";
 
@@ -69,74 +71,68 @@ export async function runLoad(
   return { ...result, cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations };
 }
 
-function cells(one: Result | null): string[] {
-  return one === null
-    ? ["–", "–", "–", "–"]
-    : [rate(one.perSecond), milliseconds(one.p50), milliseconds(one.p99), rate(one.cpuMicros)];
+/** A load, and the ratios to etcd's rate that it must and should reach. */
+interface Row extends Omit<Load, "keys"> {
+  readonly title: string;
+  readonly goal: readonly [floor: number, target: number];
 }
 
-type Row = readonly [title: string, load: string, inFlight: number];
+type Measured = Row & Both<Result>;
 
-/** Fills both systems, and returns a row of the table for each load. */
-async function compare(
-  context: BenchContext,
-  both: Both<RunningSystem>,
-  { fill, rows }: { readonly fill: Load; readonly rows: readonly Row[] },
-): Promise<string[][]> {
+const small = { inFlight: 256, valueBytes: 256 };
+const object = { inFlight: 1, valueBytes: 2048 };
+const clientRows: readonly Row[] = [
+  { ...small, title: "Puts", load: "grpc put", goal: [1.5, 2] },
+  { ...small, title: "Linearizable gets", load: "grpc get", goal: [1.8, 2.5] },
+  { ...object, title: "Update transactions, 2 KiB", load: "grpc update", inFlight: 256, goal: [1.6, 2] },
+  { ...object, title: "Lists of 10,000 values of 2 KiB", load: "grpc list", goal: [1.1, 1.5] },
+  { ...small, title: "One put at a time", load: "grpc put", inFlight: 1, goal: [0.9, 1.15] },
+  { ...small, title: "Transactions of 128 puts", load: "grpc batch", inFlight: 16, goal: [1, 1.2] },
+  { title: "Puts of 4 KiB", load: "grpc put", inFlight: 64, valueBytes: 4096, goal: [1.1, 1.3] },
+  { ...small, title: "Puts, our HTTP API", load: "http put", goal: [1.4, 1.8] },
+  { ...small, title: "Gets, our HTTP API", load: "http get", goal: [1.4, 1.8] },
+];
+const apiServerRow: Row = {
+  ...object,
+  title: "kube-apiserver, one create at a time",
+  load: "kubernetes create",
+  goal: [0.9, 1.1],
+};
+const KEYS = 10_000;
+
+function rateOf({ perSecond }: Result): number {
+  return perSecond;
+}
+
+async function compare(context: BenchContext, both: Both<RunningSystem>, row: Row): Promise<Measured> {
   const { rounds, seconds, warmUpSeconds } = context.sizes;
+  const load = { ...row, keys: KEYS };
+  // V8 compiles the code for each kind of load while it runs, which takes longer than a round.
+  await runOnBoth(context, both, { ...load, seconds: 2 * warmUpSeconds });
   // There are many rows, so each round is shorter than in the other parts.
-  const times = { seconds: seconds / 4, warmUpSeconds: warmUpSeconds / 4 };
-  for (const running of systemsOf(both)) await runLoad(context, running, fill);
-  const lines: string[][] = [];
-  for (const [title, load, inFlight] of rows) {
-    const by = ({ perSecond }: Result): number => perSecond;
-    const order = { ...fill, ...times, load, inFlight };
-    // V8 compiles the code for each kind of load while it runs, which takes longer than a round.
-    const warmUp = { ...order, warmUpSeconds: 0, seconds: warmUpSeconds };
-    for (const running of systemsOf(both)) await runLoad(context, running, warmUp);
-    const results = await inRounds(both, {
-      rounds,
-      by,
-      measure: (on) => runLoad(context, on, order),
-    });
-    const ratios = [ratioOf(results, by), ratioOf(results, ({ p99 }) => p99)].map(showRatio);
-    const stats = [...cells(results.kvcluster), ...cells(results.etcd), ...ratios];
-    lines.push([title, String(fill.valueBytes), String(inFlight), ...stats]);
-    context.say(`  ${lines.at(-1)?.join(" | ")}`);
-  }
-  return lines;
+  const round = { ...load, seconds: seconds / 4, warmUpSeconds: warmUpSeconds / 4 };
+  const measure = (on: RunningSystem): Promise<Result> => runLoad(context, on, round);
+  const measured = { ...row, ...(await inRounds(both, { rounds, by: rateOf, measure })) };
+  context.say(`  ${cellsOf(measured).join(" | ")}`);
+  return measured;
 }
 
-const grpcRows: readonly Row[] = [
-  ["puts", "grpc put", 256],
-  ["linearizable gets", "grpc get", 256],
-  ["transactions", "grpc update", 256],
-  ["list of 10,000", "grpc list", 1],
-  ["put seen by 1,000 watches", "grpc watch", 1],
-];
-const httpRows: readonly Row[] = [
-  ["puts, net/http", "http put", 256],
-  ["linearizable gets, net/http", "http get", 256],
-];
-const apiServerRows: readonly Row[] = [
-  ["API server: list of 500", "kubernetes list", 1],
-  ["API server: create", "kubernetes create", 1],
-  ["API server: create seen by a watch", "kubernetes watch", 1],
-];
-
-function measureClients(context: BenchContext): Promise<string[][]> {
-  return withBoth(context, async (both) => {
-    const fill = { load: "grpc fill", inFlight: 256, keys: 10_000, valueBytes: 256 };
-    const warmUp = { ...fill, load: "grpc put", seconds: context.sizes.firstSeconds / 2 };
-    for (const running of systemsOf(both)) await runLoad(context, running, warmUp);
-    return [
-      ...(await compare(context, both, { fill, rows: [...grpcRows, ...httpRows] })),
-      ...(await compare(context, both, { fill: { ...fill, valueBytes: 2048 }, rows: grpcRows })),
-    ];
-  });
+async function runOnBoth(context: BenchContext, both: Both<RunningSystem>, load: Load): Promise<void> {
+  for (const running of systemsOf(both)) await runLoad(context, running, load);
 }
 
-async function measureApiServers(context: BenchContext): Promise<string[][]> {
+async function measureClients(context: BenchContext, both: Both<RunningSystem>) {
+  const fill = { ...small, load: "grpc fill", keys: KEYS };
+  for (const { valueBytes } of [small, object]) await runOnBoth(context, both, { ...fill, valueBytes });
+  const seconds = context.sizes.firstSeconds / 2;
+  await runOnBoth(context, both, { ...fill, load: "grpc put", seconds });
+  const rows: Measured[] = [];
+  for (const row of clientRows) rows.push(await compare(context, both, row));
+  const resident = systemsOf(both).map(({ pids }) => mebibytes(Math.max(...residentBytes(pids()))));
+  return { rows, resident };
+}
+
+async function measureApiServers(context: BenchContext): Promise<Measured> {
   const tls = await createTlsFiles(context.directory);
   const policies = join(context.directory, "policies.json");
   writeFileSync(policies, apiServerPolicies, { mode: 0o600 });
@@ -158,30 +154,39 @@ async function measureApiServers(context: BenchContext): Promise<string[][]> {
     const kvcluster = await behindApiServer(stores.kvcluster);
     const etcd = stores.etcd && (await behindApiServer(stores.etcd));
     const fill = { load: "kubernetes fill", inFlight: 16, keys: 500, valueBytes: 2048 };
-    const lines = await compare(context, { kvcluster, etcd }, { fill, rows: apiServerRows });
+    await runOnBoth(context, { kvcluster, etcd }, fill);
+    const measured = await compare(context, { kvcluster, etcd }, apiServerRow);
     // A store that stops would wait for their watches.
     servers.dispose();
-    return lines;
+    return measured;
   });
 }
 
-const ABOUT = `One Go client of etcd knows all three members and runs a closed loop on 10,000 keys.
-Each row shows the median round. CPU time is that of the three members, per operation.
+const HEAD = ["Load", "In flight", "× etcd", "Floor", "Target", "Per second", "p99 ms", "CPU µs"];
 
-- A transaction writes a key if its revision is unchanged, as Kubernetes does.
-- The list of 10,000 is read in pages of 500.
-- In the rows with net/http, Go's HTTP client uses our HTTP API. etcd still has its own client.
-- The API servers store ConfigMaps, and use TLS to both stores.
-
-The targets for etcd's client are 2 × etcd's puts/s, 1.5 × its gets/s, and no higher p99.`;
+function cellsOf(row: Measured): string[] {
+  const [floor, target] = row.goal;
+  const ratio = ratioOf(row, rateOf);
+  const pair = (show: (one: Result) => string): string =>
+    `${show(row.kvcluster)} (${row.etcd === null ? "–" : show(row.etcd)})`;
+  return [
+    ...[row.title, `${row.inFlight}`, `**${showRatio(ratio)}**`],
+    ...[ratio !== null && ratio < floor ? `${floor}, missed` : `${floor}`, `${target}`],
+    pair(({ perSecond }) => (perSecond < 100 ? perSecond.toFixed(1) : rate(perSecond))),
+    pair(({ p99 }) => milliseconds(p99)),
+    pair(({ cpuMicros }) => rate(cpuMicros)),
+  ];
+}
 
 async function run(context: BenchContext): Promise<PartReport> {
   await buildGoClient(context);
-  const rows = [...(await measureClients(context)), ...(await measureApiServers(context))];
-  const head = ["/s", "p50 ms", "p99 ms", "CPU µs"];
-  const stats = [...head, ...head.map((name) => `etcd ${name}`), "ratio /s", "ratio p99"];
-  const text = `${ABOUT}\n\n${table(["load", "bytes", "in flight", ...stats], rows)}`;
-  return { text, measurements: [] };
+  const { rows, resident } = await withBoth(context, (both) => measureClients(context, both));
+  rows.push(await measureApiServers(context));
+  const [ours, etcd = "–"] = resident;
+  const memory = `The largest node then has ${ours} MiB resident (${etcd}). The goal is at most 360.`;
+  const text = `${table(HEAD, rows.map(cellsOf))}\n\netcd's numbers are in parentheses. ${memory}`;
+  const bars = rows.map((row) => ({ title: row.title, ratio: ratioOf(row, rateOf) ?? 0 }));
+  return { text, chart: ratioChart(bars), measurements: [] };
 }
 
 export const goClientPart: Part = { name: "go", title: "Go clients and Kubernetes", run };

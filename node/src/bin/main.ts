@@ -145,4 +145,6 @@ if (process.argv.some((word) => word.startsWith(`--${TUNING_FLAG}`))) {
 void start(config, log).then((running) => {
   stopAtSignal(running, log);
   tuneCollector(config);
+  // Code that runs once for each batch would stay unoptimized for thousands of writes.
+  setFlagsFromString("--invocation-count-for-maglev=100");
 });

@@ -113,11 +113,8 @@ export function historySegmentRange(segment: Revision): KeyRange {
 export function valueKey(key: Uint8Array, revision: Revision): Uint8Array {
   const bytes = new Uint8Array(1 + REVISION_BYTES + key.length);
   bytes[0] = TAG_VALUE;
-  // Not through a DataView, for which V8 would move a short array off its heap.
-  for (let at = REVISION_BYTES, rest: number = revision; rest > 0; at -= 1) {
-    bytes[at] = rest;
-    rest = Math.floor(rest / 256);
-  }
+  writeU64(word.view, 0, revision);
+  bytes.set(word.bytes, 1);
   bytes.set(key, 1 + REVISION_BYTES);
   return bytes;
 }
@@ -130,9 +127,10 @@ export function valueOwner(stored: Uint8Array): Uint8Array {
 /** Notes that the value at `stored`, a `valueKey`, was superseded in `segment` and goes with it. */
 export function supersededValueKey(segment: Revision, stored: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END + stored.length - 1);
+  bytes.set(stored, HISTORY_SEGMENT_END - 1);
   bytes[0] = TAG_SUPERSEDED_VALUE;
-  writeInverted(new DataView(bytes.buffer), 1, segment);
-  bytes.set(stored.subarray(1), HISTORY_SEGMENT_END);
+  writeInverted(word.view, 0, segment);
+  bytes.set(word.bytes, 1);
   return bytes;
 }
 
@@ -220,7 +218,8 @@ function readInverted(view: DataView, at: number): Revision {
 function historySegmentPrefix(segment: Revision): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END);
   bytes[0] = TAG_HISTORY;
-  writeInverted(new DataView(bytes.buffer), 1, segment);
+  writeInverted(word.view, 0, segment);
+  bytes.set(word.bytes, 1);
   return bytes;
 }
 
@@ -354,9 +353,8 @@ export interface EventPosition {
 }
 
 export function eventKey(position: EventPosition): Uint8Array {
-  const bytes = new Uint8Array(EVENT_KEY_BYTES);
-  writeEventKey({ bytes, view: new DataView(bytes.buffer) }, 0, position);
-  return bytes;
+  writeEventKey(eventScratch, 0, position);
+  return eventScratch.bytes.slice();
 }
 
 /** The key of the row with the records that were superseded up to `position`. */
@@ -394,3 +392,12 @@ function decodePosition(stored: Uint8Array, tag: number): EventPosition {
   const view = new DataView(stored.buffer, stored.byteOffset, stored.length);
   return { revision: toRevision(readU64(view, 1)), sub: view.getUint32(9) };
 }
+
+/** A DataView on a short key would make V8 move it off its heap, which is slow. */
+function createScratch(length: number): Scratch {
+  const bytes = new Uint8Array(length);
+  return { bytes, view: new DataView(bytes.buffer) };
+}
+
+const word = createScratch(REVISION_BYTES);
+const eventScratch = createScratch(EVENT_KEY_BYTES);

@@ -12,18 +12,27 @@ export function allOperations<C, R>(
   { success, failure }: Transaction<C, R>,
   found: TransactionOperation<C, R>[] = [],
 ): readonly TransactionOperation<C, R>[] {
-  for (const branch of [success, failure]) {
-    for (const one of branch) {
-      found.push(one);
-      if (one.type === "transaction") allOperations(one, found);
-    }
-  }
+  collect(success, found);
+  collect(failure, found);
   return found;
+}
+
+function collect<C, R>(branch: readonly TransactionOperation<C, R>[], found: TransactionOperation<C, R>[]): void {
+  for (const one of branch) {
+    found.push(one);
+    if (one.type === "transaction") allOperations(one, found);
+  }
+}
+
+function isNested({ type }: { readonly type: string }): boolean {
+  return type === "transaction";
 }
 
 /** The comparisons at all levels. */
 export function allComparisons<C, R>(transaction: Transaction<C, R>): readonly C[] {
-  const found = [...transaction.comparisons];
+  const { comparisons, success, failure } = transaction;
+  if (!(success.some(isNested) || failure.some(isNested))) return comparisons;
+  const found = [...comparisons];
   for (const one of allOperations(transaction)) {
     if (one.type === "transaction") found.push(...one.comparisons);
   }

@@ -470,6 +470,7 @@ export class KvNode implements NodeService {
         ...ROCKS_DEFAULTS,
         cacheBytes: blockCacheBytes,
         memtableBytes: writeBufferWithin(writeBufferBytes, reserve),
+        hasLargeMerges: writeBufferWithin(2 * writeBufferBytes, reserve) === 2 * writeBufferBytes,
         compaction: config.storage.compactionStyle,
       },
       onTiming,

@@ -110,7 +110,7 @@ export function blankStats(): StateStats {
 }
 
 export function encodeStats(stats: StateStats): Uint8Array {
-  return new ByteWriter(88)
+  return new ByteWriter(88, "pooled")
     .u8(FORMAT_VERSION)
     .u64(stats.appliedIndex)
     .u64(stats.appliedTerm)

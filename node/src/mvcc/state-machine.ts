@@ -152,8 +152,7 @@ export class StateMachine {
       this.#effects.stats;
     const checkpoint = this.#checkpoints.latest;
     const { leases, settings } = this.#effects;
-    const state = { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash };
-    return { ...state, leaseClockMs, checkpoint, settings };
+    return { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash, leaseClockMs, checkpoint, settings };
   }
 
   /** The hash after the entry at a checkpoint; null: not yet applied, or forgotten. */
@@ -197,10 +196,8 @@ export class StateMachine {
   ): Applied {
     const proposalResults: ProposalResult[] = [];
     let divergence: Applied["divergence"] = null;
-    for (const group of prefetchGroups(entries, this.#options.prefetchKeysMax)) {
-      this.#effects.prefetch(
-        group.flatMap(({ decoded }) => (decoded === null ? [] : keysRead(decoded.command))),
-      );
+    for (const { group, keys } of prefetchGroups(entries, this.#options.prefetchKeysMax)) {
+      this.#effects.prefetch(keys);
       for (const { entry, decoded } of group) {
         this.#assertNext(entry);
         this.#effects.term = entry.term;
@@ -416,21 +413,21 @@ interface DecodedEntry {
  * Decodes entries and groups them so that the records that one group reads fit in memory. Deletes
  * are short, so one read of the log can return a hundred thousand. A range delete ends its group.
  */
-function* prefetchGroups(entries: Iterable<Entry>, keysMax: number): Iterable<DecodedEntry[]> {
+function* prefetchGroups(entries: Iterable<Entry>, keysMax: number) {
   let group: DecodedEntry[] = [];
-  let keys = 0;
+  let keys: Uint8Array[] = [];
   for (const entry of entries) {
     const decoded = decodeEntry(entry);
     group.push({ entry, decoded });
     if (decoded === null) continue;
+    for (const key of keysRead(decoded.command)) keys.push(key);
     // A command without keys takes memory, too.
-    keys += readsRange(decoded.command) ? keysMax : Math.max(1, keysRead(decoded.command).length);
-    if (keys < keysMax) continue;
-    yield group;
+    if (Math.max(keys.length, group.length) < keysMax && !readsRange(decoded.command)) continue;
+    yield { group, keys };
     group = [];
-    keys = 0;
+    keys = [];
   }
-  if (group.length > 0) yield group;
+  if (group.length > 0) yield { group, keys };
 }
 
 function decodeEntry(entry: Entry): Decoded | null {

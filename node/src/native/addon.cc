@@ -308,6 +308,16 @@ napi_value CloseScan(const Call& call) {
   return nullptr;
 }
 
+napi_value Write(const Call& call) {
+  constexpr size_t kBatchHeaderBytes = 12;
+  Require(call.Buffer(1).size() >= kBatchHeaderBytes, "a batch is truncated");
+  rocksdb::WriteBatch batch(ToSlice(call.Buffer(1)).ToString());
+  rocksdb::WriteOptions options;
+  options.sync = call.Number(2) != 0;
+  Check(DatabaseOf(call).Write(options, &batch));
+  return nullptr;
+}
+
 napi_value SetOptions(const Call& call) {
   std::unordered_map<std::string, std::string> options;
   Check(rocksdb::StringToMap(ToSlice(call.Buffer(1)).ToString(), &options));
@@ -331,6 +341,7 @@ NAPI_MODULE_INIT() {
       Export<ReadScan>("readScan"),
       Export<SkipScan>("skipScan"),
       Export<CloseScan>("closeScan"),
+      Export<Write>("write"),
       Export<SetOptions>("setOptions"),
 #endif
   };

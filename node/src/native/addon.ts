@@ -32,6 +32,8 @@ export interface StorageAddon {
   /** Skips up to `rowsMax` rows, and returns their number. */
   skipScan(scan: Scan, rowsMax: number): number;
   closeScan(scan: Scan): void;
+  /** Writes a batch in RocksDB's own format. */
+  write(database: bigint, batch: Uint8Array, syncs: 0 | 1): void;
   /** Calls `DB::SetOptions` with text of the form `name=value;name=value`. */
   setOptions(database: bigint, options: Uint8Array): void;
 }

@@ -12,6 +12,7 @@ import { ROCKS_DEFAULTS, RocksEngine, type RocksOptions } from "./engine/rocksdb
 import { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
 import { type StorageListeners, WriterClient } from "./writer/client.ts";
 import type { StateAccess, WriterRequest, WriterResponse } from "./writer/messages.ts";
+import { encodeRequest, ResponseCodec, type WireResponse } from "./writer/wire.ts";
 import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 
 export interface OpenStorageOptions extends StorageListeners {
@@ -56,7 +57,7 @@ export async function openStorage(setup: OpenStorageOptions): Promise<OpenedStor
   const opening = Promise.withResolvers<Opened>();
   let isOpen = false;
   const client = new WriterClient({
-    send: (requests) => thread.postMessage(requests, buffersOf(requests)),
+    send: (requests) => thread.postMessage(requests.map(encodeRequest), buffersOf(requests)),
     schedule: (task) => queueMicrotask(task),
     openReader: (access, done) => {
       readers
@@ -75,7 +76,9 @@ export async function openStorage(setup: OpenStorageOptions): Promise<OpenedStor
     onTiming,
     onNotice,
   });
-  thread.on("message", (response: WriterResponse) => {
+  const codec = new ResponseCodec();
+  thread.on("message", (wire: WireResponse) => {
+    const response = codec.decode(wire);
     if (response.type === "opened") opening.resolve(response);
     else client.receive(response);
   });
@@ -128,8 +131,8 @@ class StateReaders {
 
 const MEBIBYTE = 1024 * 1024;
 
-/** V8's default for the space of new objects; a larger one is of no use to this thread. */
-const YOUNG_MEBIBYTES_MAX = 48;
+/** The space for new objects. Few of this thread's outlive a batch, so more is no faster. */
+const YOUNG_MEBIBYTES_MAX = 12;
 
 /**
  * The flags are meant for the main thread, whose heap exists already. V8 would apply them to each
@@ -154,13 +157,16 @@ function startThread(setup: OpenStorageOptions): Worker {
   return new Worker(THREAD_URL, { workerData, name: "kv-writer", ...limit });
 }
 
-function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] {
+/** A shorter buffer is copied sooner than it's transferred. */
+const TRANSFER_BYTES_MIN = 8192;
+
+function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] | undefined {
   const buffers: ArrayBuffer[] = [];
   for (const request of requests) {
     const bytes = request.type === "append" ? request.block.bytes : undefined;
     const view = request.type === "writeChunk" ? request.chunk : bytes;
-    if (view === undefined || view.length === 0) continue;
+    if (view === undefined || view.buffer.byteLength < TRANSFER_BYTES_MIN) continue;
     if (view.buffer instanceof ArrayBuffer) buffers.push(view.buffer);
   }
-  return buffers;
+  return buffers.length === 0 ? undefined : buffers;
 }

@@ -44,7 +44,7 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   groupBytesMax: 4 * MIB,
   applyBytesMax: 4 * MIB,
   tailBytesMax: 32 * MIB,
-  writeBackBytes: MIB,
+  writeBackBytes: 4 * MIB,
   recordCacheBytes: 40 * MIB,
   ...HISTORY_SEGMENT_DEFAULTS,
 };

@@ -104,13 +104,12 @@ function applyCompact(view: StateView, sink: EffectSink, revision: Revision): Co
 
 /** The keys and ranges that a transaction may read. */
 function spansOf(transaction: Transaction): readonly KeySpan[] {
-  return [
-    ...allComparisons(transaction).map(({ range }) => range),
-    ...allOperations(transaction).flatMap((one) => {
-      if (one.type === "put") return { start: one.key, end: null };
-      return "range" in one ? one.range : [];
-    }),
-  ];
+  const spans = allComparisons(transaction).map(({ range }) => range);
+  for (const one of allOperations(transaction)) {
+    if (one.type === "put") spans.push({ start: one.key, end: null });
+    else if (one.type === "delete") spans.push(one.range);
+  }
+  return spans;
 }
 
 const NO_KEYS: readonly Uint8Array[] = [];
@@ -124,7 +123,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
     case "batch":
       return command.operations.map((operation) => operation.key);
     case "transaction":
-      return spansOf(command).flatMap(({ start, end }) => (end === null ? [start] : []));
+      return spansOf(command).filter(({ end }) => end === null).map(({ start }) => start);
     case "idempotent":
       return keysRead(command.command);
     case "reencrypt":
@@ -153,8 +152,16 @@ export function readsRange(command: Command): boolean {
     command.type === "deleteRange" ||
     command.type === "revokeLease" ||
     command.type === "expireLease" ||
-    (command.type === "transaction" &&
-      (spansOf(command).some(({ end }) => end !== null) ||
-        allOperations(command).some((one) => one.type === "put" && one.keepsValue)))
+    (command.type === "transaction" && hasRange(command))
   );
+}
+
+function hasRange({ comparisons, success, failure }: Transaction): boolean {
+  return comparisons.some(({ range }) => range.end !== null) || success.some(isRange) || failure.some(isRange);
+}
+
+function isRange(operation: Transaction["success"][number]): boolean {
+  if (operation.type === "put") return operation.keepsValue === true;
+  if (operation.type === "delete") return operation.range.end !== null;
+  return operation.type === "transaction" && hasRange(operation);
 }

@@ -387,7 +387,8 @@ function readBody(reader: ByteReader, number: number): Command {
       return { type: "batch", operations: readOperations(reader) };
     case COMMAND_NUMBERS.transaction: {
       const limits = { keysMax: reader.u32(), bytesMax: reader.u32() };
-      return { type: "transaction", ...limits, ...readTransaction(reader) };
+      const { comparisons, success, failure } = readTransaction(reader);
+      return { type: "transaction", comparisons, success, failure, ...limits };
     }
     case COMMAND_NUMBERS.readOnlyTransaction: {
       const revision = readRevision(reader);

@@ -185,12 +185,13 @@ function readOperation(reader: ByteReader, depth: number): TransactionOperation 
 
 function readPut(reader: ByteReader): TransactionPut {
   const flags = reader.u8();
+  const key = reader.bytes();
+  if (key.length === 0) throw new DecodeError(`empty key before byte ${reader.offset}`);
+  if (flags === 0) return { type: "put", key, value: reader.bytes(), returnsPrevious: false };
   const has = (name: keyof typeof PUT_FLAGS): boolean => (flags & PUT_FLAGS[name]) !== 0;
   if (flags >= PUT_FLAGS_END || (has("hasLease") && has("keepsLease"))) {
     throw new DecodeError(`a put with the flags ${flags}`);
   }
-  const key = reader.bytes();
-  if (key.length === 0) throw new DecodeError(`empty key before byte ${reader.offset}`);
   return {
     type: "put",
     key,

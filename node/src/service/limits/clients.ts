@@ -88,6 +88,7 @@ export class Clients {
   readonly #known = new Map<string, ClientUsage>();
   readonly #lines = new LineLimit(LINES_MAX);
   readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
+  #last: { readonly identity: Identity; readonly name: string } | null = null;
   #forgetAt = CLIENTS_MAX;
   #requests = 0;
   #delayedRejections = 0;
@@ -283,7 +284,9 @@ export class Clients {
 
   #find(identity: Identity): ClientUsage {
     const { limits = noLimits } = identity;
-    const name = clientKey(identity);
+    // Building and hashing the name costs more than the rest of `enter`.
+    if (this.#last?.identity !== identity) this.#last = { identity, name: clientKey(identity) };
+    const { name } = this.#last;
     const known = this.#known.get(name);
     if (known !== undefined) {
       known.limits = limits;

@@ -17,10 +17,11 @@ interface Waiter {
 /** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
 const DEADLINE_STEP_MS = 100;
 
-/** While this many gets wait for barriers, later ones gather, so that barriers stay few. */
-const GATHER_FROM = 16;
-/** A get's deadline only counts once it has a barrier. */
-const GATHER_MS_MAX = 10;
+/** With fewer gets in flight, none waits for others. */
+const GATHER_FROM = 24;
+const GATHER_MS_MAX = 2;
+/** Applied to the peak at each barrier. */
+const PEAK_DECAY = 0.9;
 
 function stepOf(deadlineMs: number): number {
   return Math.ceil(deadlineMs / DEADLINE_STEP_MS);
@@ -48,9 +49,13 @@ export class ReadBatcher {
   readonly #tasks: TaskQueue;
   readonly #keysMax: number;
   #pending: Batch[] = [];
-  /** Gets whose barrier is under way. */
+  /** Gets in `#pending`, and gets whose barrier is under way. */
+  #gathered = 0;
   #waiting = 0;
-  #gathering: NodeJS.Timeout | undefined;
+  /** The recent maximum of their sum. */
+  #peak = 0;
+  #isDue = false;
+  #timer: NodeJS.Timeout | undefined;
 
   /** @param keysMax maximum keys per engine call, so that a long batch doesn't block the loop */
   constructor(replica: ReplicaService, tasks: TaskQueue, keysMax: number) {
@@ -63,26 +68,38 @@ export class ReadBatcher {
   get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
     return new Promise((resolve, reject) => {
       const waiter = { key, resolve, reject };
+      this.#noteArrival();
       const batch = this.#pending.find((one) => stepOf(one.deadlineMs) === stepOf(deadlineMs));
       if (batch !== undefined) {
         batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
         batch.waiters.push(waiter);
         return;
       }
-      if (this.#pending.length === 0) setImmediate(() => this.#flush());
       this.#pending.push({ deadlineMs, waiters: [waiter] });
     });
   }
 
-  #flush(): void {
-    if (this.#waiting >= GATHER_FROM) {
-      this.#gathering ??= setTimeout(() => this.#send(), GATHER_MS_MAX);
-    } else this.#send();
+  /**
+   * Schedules the next barrier. A barrier costs as much as a dozen gets, so while many clients read
+   * at once, it waits briefly for half as many gets as were recently in flight.
+   */
+  #noteArrival(): void {
+    this.#gathered += 1;
+    this.#peak = Math.max(this.#peak, this.#gathered + this.#waiting);
+    if (this.#isDue) return;
+    this.#isDue = this.#peak < GATHER_FROM || this.#gathered >= this.#peak / 2;
+    if (this.#isDue) {
+      clearTimeout(this.#timer);
+      setImmediate(() => this.#flush());
+    } else this.#timer ??= setTimeout(() => this.#flush(), GATHER_MS_MAX);
   }
 
-  #send(): void {
-    clearTimeout(this.#gathering);
-    this.#gathering = undefined;
+  #flush(): void {
+    // After a burst, a lone client waits once.
+    this.#peak = this.#gathered === 1 ? 0 : this.#peak * PEAK_DECAY;
+    this.#gathered = 0;
+    this.#isDue = false;
+    this.#timer = undefined;
     const batches = this.#pending;
     this.#pending = [];
     for (const batch of batches) {
@@ -99,7 +116,6 @@ export class ReadBatcher {
       await replica.readBarrier(deadlineMs);
     } finally {
       this.#waiting -= waiters.length;
-      if (this.#gathering !== undefined) setImmediate(() => this.#flush());
     }
     let from = 0;
     while (from < waiters.length) {

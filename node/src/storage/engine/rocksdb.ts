@@ -25,9 +25,9 @@ import type {
 import { corrupt, StorageError } from "../../mvcc/index.ts";
 import { addon } from "../../native/index.ts";
 import { createReads, type DatabaseContext, type RawIterator, type RocksReads } from "./rocksdb-reads.ts";
+import { RocksBatch } from "./rocksdb-batch.ts";
 import { RocksWal } from "./rocksdb-wal.ts";
 
-type BatchContext = ReturnType<typeof binding.batch_init>;
 
 /** RocksDB's memory, threads and compaction style. */
 export interface RocksOptions {
@@ -43,6 +43,8 @@ export interface RocksOptions {
    * change.
    */
   readonly compaction: "level" | "universal";
+  /** Whether merges may take twice the disk space, which makes them half as frequent. */
+  readonly hasLargeMerges?: boolean;
 }
 
 export const ROCKS_DEFAULTS: RocksOptions = {
@@ -56,10 +58,6 @@ const EMPTY = new Uint8Array(0);
 /** Sorts before all rows of the state, and is never read. */
 const FILLER_KEY = Uint8Array.of(0);
 const FILLER = new Uint8Array(256 * 1024);
-/** As RocksDB's operator for adding wants it: 64 bits, little-endian. */
-const ONE: Uint8Array = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 0);
-const SYNC = { sync: true };
-const NO_SYNC = { sync: false };
 
 function codeOf(cause: unknown): string {
   return cause instanceof Error && "code" in cause && typeof cause.code === "string"
@@ -105,26 +103,46 @@ function closeDatabase(context: DatabaseContext): Promise<void> {
   });
 }
 
+/**
+ * Sets the options that only the native add-on can. RocksDB forgets them when it closes.
+ * @returns how many bytes are written between two merges. Each file holds half the memtables.
+ */
+function tune(context: DatabaseContext, options: RocksOptions): number {
+  const { memtableBytes, compaction, hasLargeMerges } = options;
+  if (addon.storage === null || compaction !== "level") return memtableBytes;
+  const scale = hasLargeMerges ? 2 : 1;
+  const mergeBytes = Math.floor(scale * memtableBytes);
+  const settings = [
+    // The binding compresses the lower levels even with `compression: false`.
+    "compression_per_level=kNoCompression",
+    `level0_file_num_compaction_trigger=${2 * scale}`,
+    `max_bytes_for_level_base=${mergeBytes}`,
+    `target_file_size_base=${Math.floor(mergeBytes / 8)}`,
+  ];
+  addon.storage.setOptions(binding.db_get_handle(context), Buffer.from(settings.join(";")));
+  return mergeBytes;
+}
+
 export class RocksEngine implements Engine {
   readonly path: string;
   readonly #context: DatabaseContext;
   readonly #reads: RocksReads;
   /** Of the thread that writes; null in those that only read. */
   readonly #log: RocksWal | null;
-  readonly #memtableBytes: number;
+  readonly #flushBytes: number;
   readonly #iterators = new Set<RocksIterator>();
   #isClosed = false;
 
   private constructor(
     path: string,
     context: DatabaseContext,
-    writer: { readonly log: RocksWal; readonly memtableBytes: number } | null,
+    writer: { readonly log: RocksWal; readonly flushBytes: number } | null,
   ) {
     this.path = path;
     this.#context = context;
     this.#reads = createReads(context, addon.storage);
     this.#log = writer?.log ?? null;
-    this.#memtableBytes = writer?.memtableBytes ?? 0;
+    this.#flushBytes = writer?.flushBytes ?? 0;
   }
 
   /**
@@ -151,9 +169,8 @@ export class RocksEngine implements Engine {
         // For `EngineBatch.increment`.
         mergeOperator: "uint64add",
       });
-      const { memtableBytes } = options;
-      if (process.env["ROCKS"]) addon.storage?.setOptions(binding.db_get_handle(context), Buffer.from(process.env["ROCKS"]));
-      return new RocksEngine(path, context, { log: new RocksWal(path), memtableBytes });
+      const flushBytes = tune(context, options);
+      return new RocksEngine(path, context, { log: new RocksWal(path), flushBytes });
     } catch (cause) {
       throw toStorageError(path, "open the state", cause);
     }
@@ -195,14 +212,14 @@ export class RocksEngine implements Engine {
   }
 
   createBatch(): EngineBatch {
-    return new RocksBatch();
+    return new RocksBatch(addon.storage);
   }
 
   write(batch: EngineBatch, options: WriteOptions): void {
     const log = this.#writableLog();
     if (!(batch instanceof RocksBatch)) throw new TypeError("a batch of another engine");
     try {
-      binding.batch_write(this.#context, batch.context, options.sync ? SYNC : NO_SYNC);
+      batch.writeTo(this.#context, options);
     } catch (cause) {
       throw toStorageError(this.path, `write ${batch.operations} rows`, cause);
     }
@@ -224,12 +241,12 @@ export class RocksEngine implements Engine {
   }
 
   /**
-   * The binding has no flush. RocksDB flushes after two full write buffers and merges from the
-   * second file on, so this fills all four with a row that the same batch deletes again.
+   * The binding has no flush. So this fills the write buffers until RocksDB merges files, with a
+   * row that the same batch deletes again.
    */
   flush(): void {
     const batch = this.createBatch();
-    for (let bytes = 0; bytes <= this.#memtableBytes; bytes += FILLER.length) {
+    for (let bytes = 0; bytes <= this.#flushBytes; bytes += FILLER.length) {
       batch.put(FILLER_KEY, FILLER);
       batch.delete(FILLER_KEY);
       this.write(batch, { sync: false });
@@ -265,45 +282,6 @@ export class RocksEngine implements Engine {
   #assertOpen(): void {
     // The native part would read freed memory.
     if (this.#isClosed) throw new StorageError("CLOSED", `${this.path}: the engine is closed`);
-  }
-}
-
-class RocksBatch implements EngineBatch {
-  readonly context: BatchContext = binding.batch_init();
-  #operations = 0;
-  #bytes = 0;
-
-  get operations(): number {
-    return this.#operations;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  put(key: Uint8Array, value: Uint8Array): void {
-    // No options object: the binding would look up each property in it.
-    binding.batch_put(this.context, key, value, undefined);
-    this.#operations += 1;
-    this.#bytes += key.length + value.length;
-  }
-
-  delete(key: Uint8Array): void {
-    binding.batch_del(this.context, key, undefined);
-    this.#operations += 1;
-    this.#bytes += key.length;
-  }
-
-  increment(key: Uint8Array): void {
-    binding.batch_merge(this.context, key, ONE, undefined);
-    this.#operations += 1;
-    this.#bytes += key.length + ONE.length;
-  }
-
-  clear(): void {
-    binding.batch_clear(this.context);
-    this.#operations = 0;
-    this.#bytes = 0;
   }
 }
 

@@ -254,13 +254,13 @@ export class WriterClient implements Storage, UsageMeter {
   }
 
   /** Applies that were merged: the first gets all responses, the others the same summary. */
-  #applied({ requests, entries, summary, ms, ...rest }: ResponseOf<"applied">): void {
+  #applied(response: ResponseOf<"applied">): void {
+    const { requests, entries, summary, ms, leases, divergence } = response;
     this.#ports.onTiming({ type: "apply", ms, entries });
-    const { leases, divergence } = rest;
-    this.#noteUsage(rest.usage);
+    this.#noteUsage(response.usage);
     take(this.#applies)({
       summary,
-      proposalResults: unpackResults(rest.proposalResults),
+      proposalResults: unpackResults(response.proposalResults),
       leases,
       divergence,
     });

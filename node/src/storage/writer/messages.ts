@@ -24,29 +24,21 @@ import type { EntryBlock } from "../log/entry-block.ts";
  */
 const COLUMNS = 5;
 
-export function packResults(proposalResults: readonly ProposalResult[]): Float64Array<ArrayBuffer> {
-  const packed = new Float64Array(proposalResults.length * COLUMNS);
-  let at = 0;
+export function packResults(proposalResults: readonly ProposalResult[]): readonly number[] {
+  const packed: number[] = [];
   for (const { sequence, result } of proposalResults) {
     const [type, revision, first, second] = toNumbers(result);
-    packed[at] = sequence;
-    packed[at + 1] = type;
-    packed[at + 2] = revision;
-    packed[at + 3] = first;
-    packed[at + 4] = second;
-    at += COLUMNS;
+    packed.push(sequence, type, revision, first, second);
   }
   return packed;
 }
 
-export function unpackResults(packed: Float64Array): ProposalResult[] {
+export function unpackResults(packed: readonly number[]): ProposalResult[] {
   const proposalResults: ProposalResult[] = [];
   for (let at = 0; at < packed.length; at += COLUMNS) {
-    const [sequence = 0, type = -1, revision = -1, first = 0, second = 0] = packed.subarray(
-      at,
-      at + COLUMNS,
-    );
-    proposalResults.push({ sequence, result: fromNumbers([type, revision, first, second]) });
+    const column = (n: number): number => packed[at + n] ?? -1;
+    const result = fromNumbers([column(1), column(2), column(3), column(4)]);
+    proposalResults.push({ sequence: column(0), result });
   }
   return proposalResults;
 }
@@ -110,7 +102,7 @@ export type WriterResponse =
       readonly entries: number;
       readonly summary: StateSummary;
       /** See `packResults`. */
-      readonly proposalResults: Float64Array<ArrayBuffer>;
+      readonly proposalResults: readonly number[];
       readonly leases: Applied["leases"];
       readonly divergence: Applied["divergence"];
       readonly usage: StorageGauges["usage"];

@@ -18,7 +18,8 @@ import { RocksDirectories } from "../engine/rocksdb-directories.ts";
 import { realFiles } from "../files.ts";
 import { LogAndState } from "../log-and-state.ts";
 import type { StorageOptions } from "../options.ts";
-import type { StateAccess, WriterRequest, WriterResponse } from "./messages.ts";
+import type { StateAccess, WriterResponse } from "./messages.ts";
+import { decodeRequest, ResponseCodec, type WireRequest } from "./wire.ts";
 import { Writer } from "./writer.ts";
 
 /** What the main thread starts the writer thread with. */
@@ -34,9 +35,12 @@ const port = parentPort;
 // The main thread is the only one that starts this file, with a WriterThreadSetup.
 const setup: WriterThreadSetup = workerData;
 
+const codec = new ResponseCodec();
+
 function respond(message: WriterResponse): void {
   const owned = ownedResponse(message);
-  port.postMessage(owned, buffersOf(owned));
+  const buffers = buffersOf(owned);
+  port.postMessage(codec.encode(owned), buffers.length === 0 ? undefined : buffers);
 }
 
 /** A chunk may be a view on a pooled buffer, which must not be given away. */
@@ -50,8 +54,6 @@ function ownedResponse(message: WriterResponse): WriterResponse {
 
 function buffersOf(message: WriterResponse): Transferable[] {
   switch (message.type) {
-    case "applied":
-      return [message.proposalResults.buffer];
     case "entries":
       return toTransfer(message.blocks.map(({ bytes }) => bytes));
     case "chunk":
@@ -86,12 +88,12 @@ function serve(data: LogAndState): void {
     onError: () => undefined,
   });
   writer = started;
-  port.on("message", (first: readonly WriterRequest[]) => {
-    started.enqueue(first);
+  port.on("message", (first: readonly WireRequest[]) => {
+    started.enqueue(first.map(decodeRequest));
     for (;;) {
       const next = receiveMessageOnPort(port);
       if (next === undefined) break;
-      started.enqueue(next.message);
+      started.enqueue(next.message.map(decodeRequest));
     }
     started.run();
   });

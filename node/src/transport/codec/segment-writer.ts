@@ -22,7 +22,7 @@ export class SegmentWriter {
   expect(items: readonly { readonly data: Uint8Array }[], fieldBytes: number): this {
     let bytes = this.#fields.length + items.length * fieldBytes;
     for (const { data } of items) if (data.length <= INLINE_BYTES_MAX) bytes += data.length;
-    if (bytes > CAPACITY) this.#fields = new ByteWriter(bytes).raw(this.#fields.finish());
+    if (bytes > CAPACITY) this.#fields = new ByteWriter(bytes, "pooled").raw(this.#fields.finish());
     return this;
   }
 

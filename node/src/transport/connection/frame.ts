@@ -127,6 +127,7 @@ export interface FrameReaderOptions {
 export class FrameReader {
   readonly #options: FrameReaderOptions;
   readonly #length = new Uint8Array(LENGTH_BYTES);
+  readonly #lengthView = new DataView(this.#length.buffer);
   #lengthFilled = 0;
   /** All that follows the length of a frame whose end is not here yet. */
   #partial: Uint8Array | null = null;
@@ -175,7 +176,7 @@ export class FrameReader {
   }
 
   #checkedLength(): number {
-    const following = new DataView(this.#length.buffer).getUint32(0);
+    const following = this.#lengthView.getUint32(0);
     const max = this.#options.frameBytesMax - LENGTH_BYTES;
     if (following < FIELDS_BYTES || following > max) {
       throw new DecodeError(`frame length ${following} is not within ${FIELDS_BYTES} and ${max}`);

@@ -65,7 +65,7 @@ const noBytes = Buffer.alloc(0);
 
 /** The part of a socket that a connection uses. */
 export interface Wire {
-  write(bytes: Buffer): boolean;
+  write(bytes: Buffer, written?: () => void): boolean;
   end(bytes: Buffer): unknown;
   destroy(): unknown;
   pause(): unknown;
@@ -99,7 +99,8 @@ export class Connection {
   readonly #headers: HeaderReader;
   readonly #sender: Sender;
   readonly #owner: StreamOwner;
-  readonly #streams = new Map<number, Stream>();
+  #streams = new Map<number, Stream>();
+  #closedSinceCopy = 0;
   #phase: Phase = "preface";
   /** The highest ID that the client has used before the connection began to drain. */
   #lastStreamId = 0;
@@ -119,7 +120,7 @@ export class Connection {
     this.#setup = setup;
     this.#headers = new HeaderReader(setup.headerBytesMax);
     this.#sender = new Sender({
-      write: (bytes) => wire.write(bytes),
+      write: (bytes, written) => wire.write(bytes, written),
       sent: (streamId, isComplete) => {
         this.#wastedFrames = Math.max(0, this.#wastedFrames - 2);
         this.#streams.get(streamId)?.sent(isComplete);
@@ -133,7 +134,7 @@ export class Connection {
         this.#handlers -= 1;
       },
       closed: ({ id }) => {
-        this.#streams.delete(id);
+        this.#forget(id);
         this.#longLived.delete(id);
         this.#endIfDrained();
       },
@@ -298,6 +299,18 @@ export class Connection {
       this.#lastHeaders = toRequestHeaders(fields, this.#setup.headerNames);
     }
     return this.#lastHeaders;
+  }
+
+  /**
+   * V8 links each table that a Map outgrows to the next one. Once one of them is old, the streams
+   * of all later ones survive until a full collection. A copy ends that chain.
+   */
+  #forget(streamId: number): void {
+    this.#streams.delete(streamId);
+    this.#closedSinceCopy += 1;
+    if (this.#closedSinceCopy < 64 + 4 * this.#streams.size) return;
+    this.#streams = new Map(this.#streams);
+    this.#closedSinceCopy = 0;
   }
 
   #addLongLived(streamId: number): void {

@@ -26,7 +26,11 @@ export const WAITING_BYTES_MAX: number = 16 * 1024;
 const noBytes = Buffer.alloc(0);
 const WRITE_BYTES = 64 * 1024;
 /** One turn of a stream is at most its headers, a DATA frame and its trailers. */
-const scratch = Buffer.allocUnsafeSlow(WRITE_BYTES + 3 * (FRAME_HEAD_BYTES + payloadBytesMax));
+const SCRATCH_BYTES = WRITE_BYTES + 3 * (FRAME_HEAD_BYTES + payloadBytesMax);
+let scratch: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+/** Earlier scratch buffers that their sockets have written. */
+const spares: Buffer[] = [];
+const SPARES_MAX = 16;
 
 /** What a stream hasn't sent yet. */
 export class Response {
@@ -86,7 +90,7 @@ export class Response {
 
 interface SenderPorts {
   /** Returns false if the socket is full, until `drained` is called. */
-  write(bytes: Buffer): boolean;
+  write(bytes: Buffer, written?: () => void): boolean;
   /** A stream has had a turn. It was its last if `isComplete`. */
   sent(streamId: number, isComplete: boolean): void;
 }
@@ -97,7 +101,7 @@ export class Sender {
   #control: Buffer = noBytes;
   #controlBytes = 0;
   /** Responses that can send a frame now, in round-robin order. */
-  readonly #ready = new Set<Response>();
+  #ready = new Set<Response>();
   /** Responses that wait only for the connection's window. */
   readonly #starved = new Set<Response>();
   #windowBytes = DEFAULT_WINDOW_BYTES;
@@ -176,14 +180,31 @@ export class Sender {
 
   readonly #flush = (): void => {
     while (!this.#isFull) {
-      const bytes = this.#controlBytes > 0 ? this.takeControl() : this.#takeResponses();
-      if (bytes === null) break;
-      this.#isFull = !this.#ports.write(bytes);
+      if (this.#controlBytes > 0) {
+        this.#isFull = !this.#ports.write(this.takeControl());
+        continue;
+      }
+      const length = this.#takeResponses();
+      if (length === 0) break;
+      this.#isFull = !this.#writeScratch(length);
     }
+    // An old set would keep its former responses alive (see `Connection.#forget`).
+    if (this.#ready.size === 0) this.#ready = new Set();
     this.#isScheduled = false;
   };
 
-  #takeResponses(): Buffer | null {
+  /** Copies a short write, and lends the buffer of a long one to the socket. */
+  #writeScratch(length: number): boolean {
+    const filled = scratch;
+    if (length < WRITE_BYTES) return this.#ports.write(ownCopy(filled.subarray(0, length)));
+    scratch = spares.pop() ?? Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+    return this.#ports.write(filled.subarray(0, length), () => {
+      if (spares.length < SPARES_MAX) spares.push(filled);
+    });
+  }
+
+  /** Returns the number of bytes that it has put into `scratch`. */
+  #takeResponses(): number {
     let at = 0;
     // Iterating over a set also visits a response that was added again for another turn.
     for (const response of this.#starved) {
@@ -197,7 +218,7 @@ export class Sender {
       response.isReady = false;
       at = this.#sendNext(response, at);
     }
-    return at === 0 ? null : ownCopy(scratch.subarray(0, at));
+    return at;
   }
 
   #sendNext(response: Response, start: number): number {
