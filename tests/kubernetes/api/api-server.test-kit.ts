@@ -1,8 +1,9 @@
 /** The API server with our CRD, a namespace of the test's own, and what it says to KVClusters. */
+
 import { join } from "node:path";
 import { after, before } from "node:test";
 import type { Json, JsonObject } from "../../../operator/src/model/index.ts";
-import { Kube } from "../harness/kube.test-kit.ts";
+import { deleteDefinitions, Kube } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { isEstablished } from "../harness/waiting.test-kit.ts";
 
@@ -56,10 +57,8 @@ export class ApiServer {
   /** A definition that was there stays: others may have KVClusters. */
   async leave(): Promise<void> {
     await this.kube.kubectl(["delete", "namespace", this.namespace, "--wait=false"]);
-    if (!this.#hadDefinition) {
-      await this.kube.kubectl(["delete", "-f", crdDirectory, "--timeout=60s"]);
-    }
     this.kube.close();
+    if (!this.#hadDefinition) await deleteDefinitions("-f", crdDirectory);
   }
 
   pathOf(name = ""): string {

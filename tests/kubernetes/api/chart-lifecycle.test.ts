@@ -2,9 +2,10 @@
  * Install, upgrade, uninstall: what they give the operator, and what they must leave alone. The
  * operator itself does not run here (replicas=0), so no image is needed.
  */
+
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { mustRun, run } from "../harness/kube.test-kit.ts";
+import { deleteDefinitions, mustRun, run } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import {
@@ -53,7 +54,7 @@ after(async () => {
     );
     await kubectl(["annotate", ...definitions, "--overwrite", ...restored]);
   } else {
-    await kubectl(["delete", ...definitions, "--ignore-not-found", "--timeout=60s"]);
+    await deleteDefinitions(...definitions);
   }
 });
 

@@ -1,10 +1,11 @@
 /** The charts as Helm and a real API server see them: every option, and values nobody meant. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readValues, valuesOf } from "../../../scripts/charts/values-reference.ts";
-import { mustRun } from "../harness/kube.test-kit.ts";
+import { deleteDefinitions, mustRun } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import {
   clusterChart,
@@ -38,7 +39,7 @@ before(async () => {
 
 after(async () => {
   await kubectl(["delete", "namespace", namespace, "--wait=false"]);
-  if (!hadDefinition) await kubectl(["delete", "-f", definitions, "--timeout=60s"]);
+  if (!hadDefinition) await deleteDefinitions("-f", definitions);
 });
 
 const digest = `sha256:${"0".repeat(64)}`;

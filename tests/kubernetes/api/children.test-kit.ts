@@ -151,7 +151,9 @@ export class ChildrenStage {
       ...{ restores: [], recoveryPods: [] },
       ...{ nodes: [], issuer: inputs.issuer, capabilities: inputs.capabilities },
     };
-    return planChildren(observed, children).filter(({ type }) => type !== "createSecret");
+    return planChildren(observed, children).filter(
+      ({ type }) => type !== "createSecret" && type !== "updatePassword",
+    );
   }
 
   async execute({ inputs }: Family, actions: readonly KubeAction[]): Promise<void> {

@@ -3,6 +3,7 @@
  * rejected, more and one is never used. The operator's own parts work here on a real API server, as
  * its account, with every kind of action; only the store is missing, which needs no rights.
  */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +26,7 @@ import {
   type ReconcileParts,
   reconcile,
 } from "../../../operator/src/reconcile/index.ts";
-import { run } from "../harness/kube.test-kit.ts";
+import { deleteDefinitions, run } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import { exists, getsRight, isServed, kubectl, renderRights, root } from "./helm.test-kit.ts";
@@ -127,7 +128,7 @@ after(async () => {
   await kubectl(["delete", "namespace", namespace, "--timeout=120s"]);
   const cluster = `${namespace}-${RELEASE}`;
   await kubectl(["delete", "clusterrole,clusterrolebinding", cluster, "--ignore-not-found"]);
-  for (const name of ours) await kubectl(["delete", "crd", name, "--timeout=60s"]);
+  for (const name of ours) await deleteDefinitions("crd", name);
 });
 
 /** A store that never responds. */

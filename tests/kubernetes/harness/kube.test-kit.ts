@@ -231,3 +231,16 @@ export function describePod(pod: Pod): string {
   ];
   return `${pod.metadata.name} (${words.join(", ")})`;
 }
+
+/**
+ * Deletes the CRDs that these kubectl arguments name, if they exist. It lists their objects first:
+ * the API server's finalizer fails on a cache that isn't initialized, and may retry minutes later.
+ */
+export async function deleteDefinitions(...which: readonly string[]): Promise<void> {
+  const found = await mustRun("kubectl", ["get", ...which, "--ignore-not-found", "-o", "name"]);
+  const names = found.match(/(?<=\/)\S+/g) ?? [];
+  if (names.length === 0) return;
+  // The API server would serve a paged list without waiting for the cache.
+  await mustRun("kubectl", ["get", names.join(), "--all-namespaces", "--chunk-size=0"]);
+  await mustRun("kubectl", ["delete", "crd", ...names, "--timeout=60s"]);
+}
