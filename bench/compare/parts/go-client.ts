@@ -18,7 +18,7 @@ import {
 } from "../bench-context.ts";
 import { ratioChart } from "../chart.ts";
 import { inRounds } from "../rounds.ts";
-import { cpuSeconds, PORT_OFFSET, residentBytes, type RunningSystem } from "../running-system.ts";
+import { cpuSeconds, PORT_OFFSET, type RunningSystem, residentBytes } from "../running-system.ts";
 import { table } from "../table.ts";
 import { createTlsFiles } from "../tls-files.ts";
 
@@ -84,7 +84,13 @@ const object = { inFlight: 1, valueBytes: 2048 };
 const clientRows: readonly Row[] = [
   { ...small, title: "Puts", load: "grpc put", goal: [1.5, 2] },
   { ...small, title: "Linearizable gets", load: "grpc get", goal: [1.8, 2.5] },
-  { ...object, title: "Update transactions, 2 KiB", load: "grpc update", inFlight: 256, goal: [1.6, 2] },
+  {
+    ...object,
+    title: "Update transactions, 2 KiB",
+    load: "grpc update",
+    inFlight: 256,
+    goal: [1.6, 2],
+  },
   { ...object, title: "Lists of 10,000 values of 2 KiB", load: "grpc list", goal: [1.1, 1.5] },
   { ...small, title: "One put at a time", load: "grpc put", inFlight: 1, goal: [0.9, 1.15] },
   { ...small, title: "Transactions of 128 puts", load: "grpc batch", inFlight: 16, goal: [1, 1.2] },
@@ -104,7 +110,11 @@ function rateOf({ perSecond }: Result): number {
   return perSecond;
 }
 
-async function compare(context: BenchContext, both: Both<RunningSystem>, row: Row): Promise<Measured> {
+async function compare(
+  context: BenchContext,
+  both: Both<RunningSystem>,
+  row: Row,
+): Promise<Measured> {
   const { rounds, seconds, warmUpSeconds } = context.sizes;
   const load = { ...row, keys: KEYS };
   // V8 compiles the code for each kind of load while it runs, which takes longer than a round.
@@ -117,13 +127,18 @@ async function compare(context: BenchContext, both: Both<RunningSystem>, row: Ro
   return measured;
 }
 
-async function runOnBoth(context: BenchContext, both: Both<RunningSystem>, load: Load): Promise<void> {
+async function runOnBoth(
+  context: BenchContext,
+  both: Both<RunningSystem>,
+  load: Load,
+): Promise<void> {
   for (const running of systemsOf(both)) await runLoad(context, running, load);
 }
 
 async function measureClients(context: BenchContext, both: Both<RunningSystem>) {
   const fill = { ...small, load: "grpc fill", keys: KEYS };
-  for (const { valueBytes } of [small, object]) await runOnBoth(context, both, { ...fill, valueBytes });
+  for (const { valueBytes } of [small, object])
+    await runOnBoth(context, both, { ...fill, valueBytes });
   const seconds = context.sizes.firstSeconds / 2;
   await runOnBoth(context, both, { ...fill, load: "grpc put", seconds });
   const rows: Measured[] = [];

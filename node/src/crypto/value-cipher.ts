@@ -8,10 +8,10 @@
  * Bound as additional data, not stored: version, ring id, key name.
  */
 import { hkdfSync, randomBytes } from "node:crypto";
-import { addon } from "../native/index.ts";
-import { createGcm, type Gcm, NONCE_BYTES, TAG_BYTES } from "./gcm.ts";
 import { LRUCache } from "lru-cache";
+import { addon } from "../native/index.ts";
 import { CryptoError } from "./crypto-error.ts";
+import { createGcm, type Gcm, NONCE_BYTES, TAG_BYTES } from "./gcm.ts";
 import { KEY_BYTES, type KeyRing } from "./key-ring.ts";
 
 export const RECORD_VERSION = 1;

@@ -17,7 +17,10 @@ export function allOperations<C, R>(
   return found;
 }
 
-function collect<C, R>(branch: readonly TransactionOperation<C, R>[], found: TransactionOperation<C, R>[]): void {
+function collect<C, R>(
+  branch: readonly TransactionOperation<C, R>[],
+  found: TransactionOperation<C, R>[],
+): void {
   for (const one of branch) {
     found.push(one);
     if (one.type === "transaction") allOperations(one, found);

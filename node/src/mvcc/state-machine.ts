@@ -152,7 +152,18 @@ export class StateMachine {
       this.#effects.stats;
     const checkpoint = this.#checkpoints.latest;
     const { leases, settings } = this.#effects;
-    return { appliedIndex, appliedTerm, revision, compactRevision, keys, leases, hash, leaseClockMs, checkpoint, settings };
+    return {
+      appliedIndex,
+      appliedTerm,
+      revision,
+      compactRevision,
+      keys,
+      leases,
+      hash,
+      leaseClockMs,
+      checkpoint,
+      settings,
+    };
   }
 
   /** The hash after the entry at a checkpoint; null: not yet applied, or forgotten. */

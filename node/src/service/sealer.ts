@@ -23,11 +23,17 @@ export interface Sealer {
   isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null;
 }
 
-/** Decrypts a stored value. @throws ApiError VALUE_UNREADABLE */
-export function openValue(sealer: Sealer, key: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
-  try {
-    return sealer.open(key, sealed, scratch);
-  } catch (cause) {
-    throw new ApiError("VALUE_UNREADABLE", "a stored value could not be decrypted", { cause });
-  }
+/** Returns a function that decrypts a stored value, or throws ApiError VALUE_UNREADABLE. */
+export function lazyValue(
+  sealer: Sealer,
+  key: Uint8Array,
+  sealed: Uint8Array,
+): (scratch?: ArrayBuffer) => Uint8Array {
+  return (scratch) => {
+    try {
+      return sealer.open(key, sealed, scratch);
+    } catch (cause) {
+      throw new ApiError("VALUE_UNREADABLE", "a stored value could not be decrypted", { cause });
+    }
+  };
 }

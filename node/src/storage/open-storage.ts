@@ -160,7 +160,7 @@ function startThread(setup: OpenStorageOptions): Worker {
 /** A shorter buffer is copied sooner than it's transferred. */
 const TRANSFER_BYTES_MIN = 8192;
 
-function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] | undefined {
+function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] {
   const buffers: ArrayBuffer[] = [];
   for (const request of requests) {
     const bytes = request.type === "append" ? request.block.bytes : undefined;
@@ -168,5 +168,5 @@ function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] | undefine
     if (view === undefined || view.buffer.byteLength < TRANSFER_BYTES_MIN) continue;
     if (view.buffer instanceof ArrayBuffer) buffers.push(view.buffer);
   }
-  return buffers.length === 0 ? undefined : buffers;
+  return buffers;
 }

@@ -82,11 +82,7 @@ export async function encodeRange(
   header: () => ResponseHeader | Promise<ResponseHeader>,
 ): Promise<Encoded> {
   const { keysOnly } = selection.query;
-  const kvs = await response.list(() =>
-    selection.read((keys) =>
-      encodeKeyValues(keys, keysOnly)
-    ),
-  );
+  const kvs = await response.list(() => selection.read((keys) => encodeKeyValues(keys, keysOnly)));
   return [
     RangeResponse.encode({ ...nothing, header: await header() }),
     ...kvs,
@@ -127,7 +123,11 @@ async function range(request: RangeRequest, call: Call): Promise<Uint8Array | La
     // Gets that arrive together share one read of the engine.
     const caller = callerOf(call);
     const position = call.service.gate.positionFor(caller);
-    const { found, revision } = await call.service.keys.get(caller, { key, revision: null, stale: consistency.stale });
+    const { found, revision } = await call.service.keys.get(caller, {
+      key,
+      revision: null,
+      stale: consistency.stale,
+    });
     if (found !== null) return encodeGet(position, revision, { key, found, keysOnly });
     // The revision of a get that finds nothing can be too low. This node has caught up by now.
     consistency = { revision: null, stale: { maxAgeMs: null } };

@@ -207,7 +207,9 @@ class ResultEncoder {
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const isStaleRead = ({ request }: RequestOp): boolean =>
     request?.$case === "requestRange" && request.value.serializable;
-  return success.length + failure.length > 0 && success.every(isStaleRead) && failure.every(isStaleRead);
+  return (
+    success.length + failure.length > 0 && success.every(isStaleRead) && failure.every(isStaleRead)
+  );
 }
 
 function deletesRange(operation: ClientOperation): boolean {

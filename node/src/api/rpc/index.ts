@@ -6,6 +6,7 @@
 export { type Encoded, embed, LargeResponse } from "./large-response.ts";
 export type { Call, Client, Messages, Meter, Method, Methods } from "./method.ts";
 export { callerOf, ETCD_VERSION, streaming, unary } from "./method.ts";
+export { allocateMessage } from "./slab.ts";
 export {
   describeStatus,
   etcdError,
@@ -17,4 +18,3 @@ export {
   toGrpcError,
   toStreamError,
 } from "./status.ts";
-export { allocateMessage } from "./slab.ts";

@@ -123,7 +123,9 @@ export function keysRead(command: Command): readonly Uint8Array[] {
     case "batch":
       return command.operations.map((operation) => operation.key);
     case "transaction":
-      return spansOf(command).filter(({ end }) => end === null).map(({ start }) => start);
+      return spansOf(command)
+        .filter(({ end }) => end === null)
+        .map(({ start }) => start);
     case "idempotent":
       return keysRead(command.command);
     case "reencrypt":
@@ -157,7 +159,11 @@ export function readsRange(command: Command): boolean {
 }
 
 function hasRange({ comparisons, success, failure }: Transaction): boolean {
-  return comparisons.some(({ range }) => range.end !== null) || success.some(isRange) || failure.some(isRange);
+  return (
+    comparisons.some(({ range }) => range.end !== null) ||
+    success.some(isRange) ||
+    failure.some(isRange)
+  );
 }
 
 function isRange(operation: Transaction["success"][number]): boolean {

@@ -123,7 +123,8 @@ export class RangeScanner {
       if (past.stats.compactRevision > revision) {
         return { type: "failed", code: "REVISION_COMPACTED", revision: past.stats.revision };
       }
-      const merged = past.cursors.length === 0 ? current : new MergedRows([current, ...past.cursors]);
+      const merged =
+        past.cursors.length === 0 ? current : new MergedRows([current, ...past.cursors]);
       const next = (): Step => {
         const row = merged.next();
         return row == null ? row : past.versions.resolve(row);
@@ -141,7 +142,11 @@ export class RangeScanner {
   }
 
   /** Returns null if there are too many events since `revision`. A compaction may have taken some. */
-  #changesSince(request: ScanRequest, revision: Revision, opened: Opened): readonly Change[] | null {
+  #changesSince(
+    request: ScanRequest,
+    revision: Revision,
+    opened: Opened,
+  ): readonly Change[] | null {
     const start = eventKey({ revision: toRevision(revision + 1), sub: 0 });
     const range = { start, end: tagRange(TAG_EVENT).end, sharesMemory: true };
     const { rows, stats } = this.#views.open(range, opened);

@@ -8,7 +8,7 @@ import type { Revision } from "../../kv/index.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ReplicaPort } from "../replica/port.ts";
-import { openValue, type Sealer } from "../sealer.ts";
+import { lazyValue, type Sealer } from "../sealer.ts";
 
 /** One page is in memory at a time. A compaction doesn't end the scan while history is retained. */
 const PAGE = {
@@ -39,7 +39,7 @@ export async function hashRevision(revision: Revision, ports: HashPorts): Promis
     const page = await ports.replica.scan({ ...PAGE, start, end, revision });
     if (page.type === "failed") throw rejectionOf(page.code, page.revision);
     await ports.tasks.map(page.rows, ({ key, record }) => {
-      const value = openValue(ports.sealer, key, record.value);
+      const value = lazyValue(ports.sealer, key, record.value)();
       const { createRevision, modRevision, version, lease } = record;
       const fields = [key.length, value.length, createRevision, modRevision, version, lease];
       hash.update(`${fields.join()};`).update(key).update(value);

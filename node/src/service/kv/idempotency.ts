@@ -55,7 +55,11 @@ export class IdempotentWriter {
       : this.#proposeWithinQuotas(replica, caller, command);
   }
 
-  async #proposeWithinQuotas(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
+  async #proposeWithinQuotas(
+    replica: ReplicaPort,
+    caller: Caller,
+    command: Proposal,
+  ): Promise<Proposed> {
     let release = (): void => undefined;
     try {
       release = await this.#quotas.hold(replica, command);

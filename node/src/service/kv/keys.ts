@@ -14,7 +14,7 @@ import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
-import { openValue, type Sealer } from "../sealer.ts";
+import { lazyValue, type Sealer } from "../sealer.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import { type KeyOfRange, type ReadPorts, ReadView, type StoredKey, toRow } from "./read-view.ts";
 import { type RangeQuery, Selection } from "./selection.ts";
@@ -290,6 +290,6 @@ export class Keys {
 
   #stored(key: Uint8Array, record: KvRecord | undefined): StoredKey | null {
     if (record === undefined) return null;
-    return { metadata: record, value: (scratch) => openValue(this.#sealer, key, record.value, scratch) };
+    return { metadata: record, value: lazyValue(this.#sealer, key, record.value) };
   }
 }

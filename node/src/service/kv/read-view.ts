@@ -5,13 +5,19 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import type { LimitsConfig } from "../../config/index.ts";
-import { isEmptySpan, nextKey, type RecordMetadata, type Revision, withValue } from "../../kv/index.ts";
+import {
+  isEmptySpan,
+  nextKey,
+  type RecordMetadata,
+  type Revision,
+  withValue,
+} from "../../kv/index.ts";
 import type { HistoryWindow, KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import type { Identity, KeyRange } from "../authorization.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { ReplicaPort } from "../replica/port.ts";
-import { openValue, type Sealer } from "../sealer.ts";
+import { lazyValue, type Sealer } from "../sealer.ts";
 import { rejectionOf } from "./writes.ts";
 
 /** An existing key. Its value is decrypted on demand. */
@@ -36,7 +42,7 @@ export interface Row extends KeyOfRange {
 }
 
 export function toRow(sealer: Sealer, { key, record }: KeyValue): Row {
-  const value = (scratch?: ArrayBuffer): Uint8Array => openValue(sealer, key, record.value, scratch);
+  const value = lazyValue(sealer, key, record.value);
   return { key, metadata: record, value, valueBytes: record.value.length };
 }
 

@@ -14,8 +14,8 @@ import {
   allOperations,
   allPuts,
   type Command,
-  type ComparedValues,
   type CommandResult,
+  type ComparedValues,
   type DeleteOperation,
   isRetriedByProposer,
   type Revision,
@@ -37,11 +37,11 @@ import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import { type KeyOfRange, type ReadPorts, ReadView } from "./read-view.ts";
 import { rangeLimitsOf } from "./sizes.ts";
 import {
-  type ClientTransaction,
   type ClientOperation,
-  type ValueComparison,
+  type ClientTransaction,
   checkTransaction,
   permissionsForTransaction,
+  type ValueComparison,
 } from "./transaction-request.ts";
 import {
   Collector,
@@ -303,7 +303,14 @@ export class Transactions {
       put,
       range: ({ revision }) => (revision === undefined ? null : { type: "range", revision }),
     });
-    const command = { type: "transaction", keysMax, bytesMax, comparisons, success, failure } as const;
+    const command = {
+      type: "transaction",
+      keysMax,
+      bytesMax,
+      comparisons,
+      success,
+      failure,
+    } as const;
     if (transactionBytes(command) <= limits.bodyBytesMax) return command;
     const why = `the transaction has more than ${limits.bodyBytesMax} bytes of keys and values`;
     throw new ApiError("RANGE_TOO_LARGE", why);

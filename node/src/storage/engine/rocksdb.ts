@@ -24,10 +24,14 @@ import type {
 } from "../../mvcc/index.ts";
 import { corrupt, StorageError } from "../../mvcc/index.ts";
 import { addon } from "../../native/index.ts";
-import { createReads, type DatabaseContext, type RawIterator, type RocksReads } from "./rocksdb-reads.ts";
 import { RocksBatch } from "./rocksdb-batch.ts";
+import {
+  createReads,
+  type DatabaseContext,
+  type RawIterator,
+  type RocksReads,
+} from "./rocksdb-reads.ts";
 import { RocksWal } from "./rocksdb-wal.ts";
-
 
 /** RocksDB's memory, threads and compaction style. */
 export interface RocksOptions {

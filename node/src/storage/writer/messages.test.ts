@@ -32,6 +32,6 @@ test("every kind of result comes back as it went, in order", () => {
 });
 
 test("numbers that no result has are rejected", () => {
-  assert.throws(() => unpackResults(Float64Array.of(1, 99, 1, 0, 0)), /no command result.* 99/);
-  assert.throws(() => unpackResults(Float64Array.of(1, 6, 1, 99, 0)), /no failure.* 99/);
+  assert.throws(() => unpackResults([1, 99, 1, 0, 0]), /no command result.* 99/);
+  assert.throws(() => unpackResults([1, 6, 1, 99, 0]), /no failure.* 99/);
 });

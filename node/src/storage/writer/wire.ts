@@ -78,8 +78,19 @@ export class ResponseCodec {
       return { type: "appended", requests, entries, bytes, ms };
     }
     if (this.#summary === null) throw new Error("the first summary must cross whole");
-    const [requests, entries, ms, proposalResults, usage, appliedIndex, revision, keys, hash] = wire;
+    const [requests, entries, ms, proposalResults, usage, appliedIndex, revision, keys, hash] =
+      wire;
     const summary = { ...this.#summary, appliedIndex, revision, keys, hash };
-    return { type: "applied", requests, entries, summary, proposalResults, leases: [], divergence: null, usage, ms };
+    return {
+      type: "applied",
+      requests,
+      entries,
+      summary,
+      proposalResults,
+      leases: [],
+      divergence: null,
+      usage,
+      ms,
+    };
   }
 }

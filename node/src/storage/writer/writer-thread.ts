@@ -39,8 +39,7 @@ const codec = new ResponseCodec();
 
 function respond(message: WriterResponse): void {
   const owned = ownedResponse(message);
-  const buffers = buffersOf(owned);
-  port.postMessage(codec.encode(owned), buffers.length === 0 ? undefined : buffers);
+  port.postMessage(codec.encode(owned), buffersOf(owned));
 }
 
 /** A chunk may be a view on a pooled buffer, which must not be given away. */
