@@ -26,6 +26,7 @@ jobs:
             "https://nodejs.org/dist/v$version/SHASUMS256.txt.asc" \
             "https://nodejs.org/dist/v$version/node-v$version-"{linux-x64,linux-arm64,darwin-arm64}.tar.gz \
             https://github.com/nodejs/release-keys/raw/HEAD/gpg/pubring.kbx
+      - run: sudo apt-get update && sudo apt-get install --yes g++-aarch64-linux-gnu
       - run: make check test
       - name: Install the signing key, if the repository has one
         env:

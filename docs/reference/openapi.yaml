@@ -2182,6 +2182,11 @@ components:
           type: integer
         stateBytes:
           type: integer
+        native:
+          type: array
+          items:
+            type: string
+          description: "The parts that the native add-on runs: cipher, storage"
         keys:
           type: integer
           description: Keys that exist

@@ -13,7 +13,7 @@ interface Group {
 }
 
 const groups: readonly Group[] = [
-  { text: "Start", pages: ["README.md", "tutorial.md", "comparison.md"] },
+  { text: "Start", pages: ["README.md", "tutorial.md", "comparison.md", "benchmarks.md"] },
   { text: "Recipes", pages: ["recipes/README.md", "recipes/*.md"] },
   {
     text: "Use it",

@@ -146,6 +146,8 @@ export interface NodeStatus {
   readonly incarnation: string;
   readonly logBytes: number;
   readonly stateBytes: number;
+  /** The parts that the native add-on runs: `cipher`, `storage`. The others run in TypeScript. */
+  readonly native?: readonly string[];
   readonly keys: number;
   readonly revision: number;
   readonly compactRevision: number;
@@ -181,6 +183,11 @@ export const nodeStatusSchema: JsonSchema<NodeStatus> = schemaOf<NodeStatus>()(
       }),
       logBytes: Type.Integer(),
       stateBytes: Type.Integer(),
+      native: Type.Optional(
+        Type.Array(Type.String(), {
+          description: "The parts that the native add-on runs: cipher, storage",
+        }),
+      ),
       keys: keysField,
       revision: Type.Integer(),
       compactRevision: Type.Integer(),

@@ -17,6 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, relative } from "node:path";
+import { buildAddon } from "../addon.ts";
 import { bundle, type Workspace } from "../bundle.ts";
 import { unpackRocks } from "../rocksdb/unpack.ts";
 import { billOfMaterials } from "../sbom.ts";
@@ -64,11 +65,21 @@ function copyFiles(from: string, to: string, wanted: (path: string) => boolean):
   }
 }
 
+function addonFor(arch: string): string {
+  try {
+    return buildAddon(arch);
+  } catch (error) {
+    throw new Error(`Can't compile the native add-on. ADDON=0 builds a slower image. ${error}`);
+  }
+}
+
 /** The only package that no bundle can hold, and the one that finds its binary. */
 function copyRocks({ root, directory, arch }: ContextOptions): void {
   if (arch === "arm64") unpackRocks(root);
   const binary = `prebuilds/linux-${arch}/`;
   const own = new Set(["binding.js", "package.json"]);
+  if (process.env["ADDON"] !== "0")
+    own.add(relative(join(root, "node_modules/rocksdb"), addonFor(arch)));
   const modules = "node_modules";
   const [from, to] = [join(root, modules), join(directory, "app", modules)];
   copyFiles(join(from, "rocksdb"), join(to, "rocksdb"), (path) => {

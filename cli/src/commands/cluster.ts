@@ -102,8 +102,19 @@ async function printResponses(
     await printMembers(session, best.cluster);
     for (const change of best.node.pendingChanges) await printPending(session, change);
   }
+  await printAddon(session, responded);
   await printExpiry(session, responded);
   if (flags.config === true) for (const { node } of responded) await printConfig(session, node);
+}
+
+async function printAddon(session: Session, responded: readonly EndpointStatus[]): Promise<void> {
+  const partsOf = ({ node }: EndpointStatus) => node.native?.join(" and ");
+  for (const parts of new Set(responded.map(partsOf))) {
+    if (parts === undefined) continue;
+    const group = responded.filter((one) => partsOf(one) === parts);
+    const names = group.map(({ node }) => node.name).join(", ");
+    await session.printLine(`native add-on: ${parts || "not in use"} (${names})`);
+  }
 }
 
 /** Of the nodes that responded, the one whose certificate expires first. */

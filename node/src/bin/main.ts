@@ -16,6 +16,7 @@ import {
   TUNING_FLAG,
 } from "../config/index.ts";
 import { CryptoError } from "../crypto/index.ts";
+import { addon } from "../native/index.ts";
 import { type NodeProcess, startNodeProcess } from "../server/node-process.ts";
 import { createRealRuntime } from "../server/real-runtime.ts";
 import { version } from "../server/version.ts";
@@ -139,6 +140,9 @@ const config = readConfig();
 const log = createLog(config);
 const tuning = effectiveTuning(config);
 log.info({ version, node: process.version, config: effectiveConfig(config), tuning }, "starting");
+if (addon.problem !== "") {
+  log.info({ reason: addon.problem }, "running without the native add-on, which is slower");
+}
 if (process.argv.some((word) => word.startsWith(`--${TUNING_FLAG}`))) {
   log.warn(`--${TUNING_FLAG} is for tests only. Don't use it in production`);
 }

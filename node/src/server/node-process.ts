@@ -25,6 +25,7 @@ import {
   type MetricsServer,
   startMetricsServer,
 } from "../metrics/index.ts";
+import { addon } from "../native/index.ts";
 import type { NodeService, Runtime } from "../replica/index.ts";
 import { type OwnHistory, type PeerQueries, type Sealer, Service } from "../service/index.ts";
 import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
@@ -273,6 +274,7 @@ function makeService(
     log,
     audit,
     version,
+    native: (["cipher", "storage"] as const).filter((part) => addon[part] !== null),
     peers,
     ...(usage === undefined ? {} : { usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },

@@ -39,6 +39,8 @@ export interface ServicePorts {
   readonly config: Config;
   /** The version of KVCluster. */
   readonly version: string;
+  /** The parts that the native add-on runs. */
+  readonly native?: readonly string[];
   readonly history: OwnHistory;
   readonly log: ClientsPorts["log"];
   /** null or left out: nothing is recorded. */

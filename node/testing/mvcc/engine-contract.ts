@@ -100,6 +100,25 @@ const cases: Readonly<Record<string, (engine: Engine) => void>> = {
     assert.equal(tight.next(100).length, 1, "a batch ends once it has passed its bytes");
     tight.close();
   },
+  "skipped rows are counted, and earlier rows stay valid": (engine) => {
+    put(engine, { a: "1", b: "2", c: "3", d: "4", e: "5" });
+    const rows = engine.iterate(all);
+    const [first] = rows.next(1);
+    assert.equal(rows.skip(2), 2);
+    assert.equal(text(rows.next(1)[0]?.key), "d");
+    assert.deepEqual([rows.skip(9), rows.skip(9)], [1, 0]);
+    rows.close();
+    assert.equal(text(first?.value), "1");
+  },
+  "keys and values have any length, and a batch is reusable after a large one": (engine) => {
+    const batch = engine.createBatch();
+    for (const length of [0, 127, 128, 16_384, 5_000_000, 1]) {
+      const [key, value] = [bytes("k".repeat(1 + (length % 70_001))), "v".repeat(length)];
+      batch.put(key, bytes(value));
+      engine.write(batch, { sync: false });
+      assert.ok(engine.getMany([key, key, key]).filter((one) => text(one) === value).length === 3);
+    }
+  },
   "a walk can be placed again, also after its end": (engine) => {
     put(engine, { a: "1", c: "2", e: "3", g: "4" });
     const rows = engine.iterate({ start: bytes("b"), end: bytes("g") });
@@ -178,5 +197,11 @@ export function testEngineContract(
 ): void {
   for (const [behaviour, body] of Object.entries(cases)) {
     test(`${name}: ${behaviour}`, () => withEngine(body));
+    test(`${name}, rows share memory: ${behaviour}`, () =>
+      withEngine((engine) => {
+        const iterate = engine.iterate.bind(engine);
+        engine.iterate = (range) => iterate({ ...range, sharesMemory: true });
+        body(engine);
+      }));
   }
 }

@@ -62,7 +62,12 @@ export function toClusterId(id: string): bigint {
 
 /** @param revision of a write: the state of this node may be older */
 export function toHeader(
-  { clusterId, memberId, revision, term }: Position,
+  {
+    clusterId,
+    memberId,
+    revision,
+    term,
+  }: Pick<Position, "clusterId" | "memberId" | "revision" | "term">,
   atLeast = 0,
 ): ResponseHeader {
   return {

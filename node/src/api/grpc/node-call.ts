@@ -37,7 +37,7 @@ function readTimeout(headers: RequestHeaders): number | null {
   return found === null ? null : Number(found[1]) * (unitsMs[found[2] ?? ""] ?? 1);
 }
 
-/** The latest token of each connection. The token cache finds the same string without hashing it. */
+/** Each connection's last token. The token cache finds the same string without hashing it. */
 const bearers = new WeakMap<Origin, { readonly token: string; readonly authorization: string }>();
 
 function toBearer(token: string, origin: Origin): string {

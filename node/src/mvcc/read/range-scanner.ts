@@ -141,7 +141,7 @@ export class RangeScanner {
     return this.#views.open({ ...currentRange(start, end), sharesMemory: true }, opened);
   }
 
-  /** Returns null if there are too many events since `revision`. A compaction may have taken some. */
+  /** Returns null if there are too many events. A compaction may have taken some. */
   #changesSince(
     request: ScanRequest,
     revision: Revision,

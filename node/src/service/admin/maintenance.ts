@@ -24,6 +24,7 @@ const IMPORT_ALARM: Alarm = {
 interface Ports {
   readonly config: Config;
   readonly version: string;
+  readonly native?: readonly string[];
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
   readonly certificates?: PortCertificates;
@@ -50,7 +51,7 @@ export class Maintenance {
     const state = status?.state;
     const { featureVersion } = state?.settings ?? FIRST_SETTINGS;
     const stats = replica?.storageStats();
-    const { config, version, certificates } = this.#ports;
+    const { config, version, native, certificates } = this.#ports;
     const [firstExpiry] = certificatesInUse(certificates)
       .map(({ notAfter }) => notAfter)
       .sort();
@@ -59,6 +60,7 @@ export class Maintenance {
     return {
       name: node.name,
       version,
+      ...(native && { native }),
       phase: node.phase(),
       uptimeSeconds: Math.round(process.uptime()),
       clusterId: node.identity()?.clusterId ?? null,

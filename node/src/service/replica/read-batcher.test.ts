@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 import { MemoryNode } from "../../../testing/service/memory-node.ts";
 import { Scheduler } from "../limits/scheduler.ts";
 import { ReadBatcher } from "./read-batcher.ts";
@@ -12,4 +13,23 @@ test("gets with nearly equal deadlines share a barrier, and none ends early", as
   await Promise.all(deadlinesMs.map((ms) => batcher.get(Uint8Array.of(1), ms)));
   const asked = barriers.calls.flatMap((call): readonly number[] => call.arguments);
   assert.deepEqual(asked, [4_999.7, 20]);
+});
+
+test("gets gather only after a burst, and never join an earlier barrier", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { memory } = new MemoryNode();
+  const barriers = t.mock.method(memory, "readBarrier").mock;
+  const batcher = new ReadBatcher(memory, new Scheduler().reads, 512);
+  const get = (length: number) =>
+    Promise.all(Array.from({ length }, () => batcher.get(Uint8Array.of(1), 1000)));
+  for (const length of [16, 1, 100]) await get(length);
+  const early = get(10);
+  await turn();
+  assert.equal(barriers.callCount(), 3);
+  await Promise.all([early, get(40)]);
+  const lone = get(1);
+  t.mock.timers.tick(2);
+  await lone;
+  await get(1);
+  assert.equal(barriers.callCount(), 6);
 });

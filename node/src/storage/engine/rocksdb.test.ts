@@ -44,6 +44,11 @@ function rowValue(n: number): Uint8Array {
   return Buffer.from(`value of ${n}. `.repeat(8));
 }
 
+function read(engine: RocksEngine, n: number): Uint8Array | undefined {
+  const [value] = engine.getMany([rowKey(n)]);
+  return value && Buffer.from(value);
+}
+
 async function fill(directory: string): Promise<void> {
   const engine = await RocksEngine.open(directory, SMALL);
   const batch = engine.createBatch();
@@ -83,7 +88,7 @@ test("flipped bytes in a table file are an error that names it, never other data
     let rejected = 0;
     for (let n = 0; n < ROWS; n += 97) {
       try {
-        assert.deepEqual(opened.getMany([rowKey(n)]), [rowValue(n)]);
+        assert.deepEqual(read(opened, n), rowValue(n));
       } catch (error) {
         assertNamesTable(error, tables);
         rejected += 1;
@@ -153,7 +158,7 @@ test("a directory may change between the two ways of merging its files", async (
       engine.write(batch, { sync: false });
       for (let n = 0; n < ROWS; n += 1) {
         const expected = n % 3 <= round ? rowValue(n) : undefined;
-        assert.deepEqual(engine.getMany([rowKey(n)]), [expected], `row ${n} in round ${round}`);
+        assert.deepEqual(read(engine, n), expected, `row ${n} in round ${round}`);
       }
     } finally {
       await engine.close();

@@ -1,0 +1,59 @@
+/** The hand-written encoders produce the same bytes as the general codec. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { PutResponse, RangeResponse, TxnResponse } from "@kvcluster/protocol/etcd";
+import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import { toRevision } from "../../kv/index.ts";
+import type { KeyOfRange } from "../../service/index.ts";
+import { toHeader, toKeyValue } from "./keys.ts";
+import { encodeGet, encodeKeyValues, encodePut, encodePuts } from "./responses.ts";
+
+const random = seededRandom(1);
+
+/** A power of two or the number before it, where the length of a varint can change. */
+function drawNumber(bitsMax = 53): number {
+  return 2 ** Math.floor(random() * bitsMax) - Number(random() < 0.5);
+}
+
+function drawKey(): KeyOfRange {
+  const value = Buffer.alloc(drawNumber(19), `${random()}`);
+  const metadata = {
+    createRevision: toRevision(drawNumber()),
+    modRevision: toRevision(drawNumber()),
+    version: drawNumber(),
+    lease: BigInt.asUintN(64, BigInt(drawNumber()) * BigInt(1 - drawNumber(12))),
+  };
+  return { key: Buffer.alloc(1 + drawNumber(12), "key"), metadata, value: () => value };
+}
+
+test("random responses, also after one that failed", () => {
+  for (let round = 0; round < 2000; round += 1) {
+    const revision = drawNumber();
+    const clusterId = drawNumber().toString(16).padEnd(32, "0");
+    const position = { clusterId, memberId: drawNumber(), term: drawNumber(), revision };
+    const header = toHeader(position);
+    const [keysOnly, succeeded, puts] = [random() < 0.2, random() < 0.5, drawNumber(8)];
+    const [found, keys] = [drawKey(), Array.from({ length: drawNumber(4) }, drawKey)];
+    assert.throws(() => encodeKeyValues([found, { ...found, value: () => assert.fail() }], false));
+    const inner = { clusterId: 0n, memberId: 0n, revision: BigInt(revision), raftTerm: 0n };
+    const response = { $case: "responsePut", value: { header: inner, prevKv: undefined } } as const;
+    const kvs = keys.map((key) => toKeyValue(key, keysOnly));
+    const actual = [
+      encodePut(position, revision),
+      encodePuts(position, revision, { succeeded, puts }),
+      encodeGet(position, revision, { key: found.key, found, keysOnly }),
+      encodeKeyValues(keys, keysOnly),
+    ];
+    const expected = [
+      PutResponse.encode({ header, prevKv: undefined }),
+      TxnResponse.encode({ header, succeeded, responses: Array(puts).fill({ response }) }),
+      RangeResponse.encode({ header, kvs: [toKeyValue(found, keysOnly)], more: false, count: 1n }),
+      RangeResponse.encode({ header: undefined, kvs, more: false, count: 0n }),
+    ];
+    assert.deepEqual(
+      actual.map((bytes) => new Uint8Array(bytes)),
+      expected,
+      `round ${round}`,
+    );
+  }
+});

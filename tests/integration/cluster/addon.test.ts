@@ -1,0 +1,61 @@
+/** The contract suites of the cipher and the engine, with each build of the add-on and without. */
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { addon } from "../../../node/src/native/index.ts";
+import { buildAddon } from "../../../scripts/addon.ts";
+
+const cwd = join(import.meta.dirname, "../../../node/src");
+const SUITES = [
+  "crypto/gcm.test.ts",
+  "crypto/value-cipher.test.ts",
+  "storage/engine/rocksdb.test.ts",
+];
+const PRINT_PROBLEM = ["-p", "require('./native/index.ts').addon.problem"];
+
+function run(args: readonly string[], env: NodeJS.ProcessEnv): string {
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, {
+    cwd,
+    env,
+    timeout: 300_000,
+  });
+  assert.equal(status, 0, `${stdout}${stderr}`);
+  return `${stdout}`.trim();
+}
+
+function assertContracts(env: NodeJS.ProcessEnv, problem: RegExp): void {
+  assert.match(run(PRINT_PROBLEM, env), problem);
+  for (const suite of SUITES) assert.match(run([suite], env), /pass [1-9]/);
+}
+
+test("make has built the add-on, so the other tests use it", () => {
+  assert.equal(addon.problem, "");
+  assert.equal(addon.storage !== null, process.arch === "x64");
+});
+
+test("every function rejects arguments of the wrong type", () => {
+  for (const [name, call] of Object.entries(addon.cipher ?? assert.fail(addon.problem))) {
+    for (const wrong of [undefined, null, "text", {}, 1]) {
+      assert.throws(() => call(wrong, wrong, wrong, wrong), Error, name);
+    }
+  }
+});
+
+test("the contracts hold if the add-on is missing", () => {
+  assertContracts({ KV_ADDON: "./missing.node" }, /Cannot find module/);
+});
+
+test("the contracts hold under AddressSanitizer", () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
+  const flags = ["-O1", "-g", "-fsanitize=address"];
+  const env = {
+    KV_ADDON: buildAddon(process.arch, join(directory.path, "addon.node"), flags),
+    LD_PRELOAD: `${execFileSync("g++", ["-print-file-name=libasan.so"])}`.trim(),
+    // Node doesn't free everything before it exits.
+    ASAN_OPTIONS: "detect_leaks=0",
+  };
+  assertContracts(env, /^$/);
+});
