@@ -54,7 +54,7 @@ export function buildAddon(
   const stamp = hash("sha256", [process.version, ...args, readFileSync(source)].join());
   const isBuilt = existsSync(target) && existsSync(stampFile);
   if (isBuilt && readFileSync(stampFile, "utf8") === stamp) return target;
-  rmSync(target, { force: true });
+  for (const path of [target, stampFile]) rmSync(path, { force: true });
   mkdirSync(dirname(target), { recursive: true });
   // Renamed when complete, because a node may start meanwhile.
   const part = `${target}.${process.pid}`;

@@ -198,7 +198,7 @@ async function run(context: BenchContext): Promise<PartReport> {
   const { rows, resident } = await withBoth(context, (both) => measureClients(context, both));
   rows.push(await measureApiServers(context));
   const [ours, etcd = "–"] = resident;
-  const memory = `The largest node then has ${ours} MiB resident (${etcd}). The limit is 360.`;
+  const memory = `Afterwards, a node has up to ${ours} MiB resident (${etcd}). Our goal is 360.`;
   const text = `${table(HEAD, rows.map(cellsOf))}\n\netcd's numbers are in parentheses. ${memory}`;
   const bars = rows.map((row) => ({ title: row.title, ratio: ratioOf(row, rateOf) ?? 0 }));
   return { text, chart: ratioChart(bars), measurements: [] };

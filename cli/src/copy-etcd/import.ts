@@ -32,7 +32,7 @@ export function findObstacle(progress: ImportProgress, source: string): string |
       : "the target has changed since it imported this source";
   }
   if (isActive) return "the target has an unfinished import of another source or prefix";
-  return storeRevision > 1n ? "the target isn't new" : null;
+  return storeRevision > 1n ? "the target isn't new (it has had a write)" : null;
 }
 
 /** Returns a function that applies the steps after `progress`, one at a time. */

@@ -9,10 +9,14 @@
 
 #include <climits>
 #include <cstring>
+#include <map>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #ifdef WITH_ROCKSDB
@@ -168,16 +172,25 @@ napi_value Crypt(const Call& call) {
 
 #ifdef WITH_ROCKSDB
 
-// The first members of `Database` in the package's binding.cc. scripts/addon.ts pins its version.
+// These repeat the layouts in the package's binding.cc. scripts/addon.ts pins its version.
+struct Closable {
+  virtual ~Closable() {}
+  virtual rocksdb::Status Close() = 0;
+};
+
 struct Database {
   const std::string location;
   std::unique_ptr<rocksdb::DB> db;
+  std::map<int32_t, void*> unused_columns;
+  std::mutex mutex;
+  // The binding closes these before the database, also when the process exits.
+  std::set<Closable*> closables;
 };
 
-rocksdb::DB& DatabaseOf(const Call& call) {
+Database& DatabaseOf(const Call& call) {
   auto* database = reinterpret_cast<Database*>(call.BigInt(0));
   Require(database && database->db, "the database is closed");
-  return *database->db;
+  return *database;
 }
 
 void Check(const rocksdb::Status& status) {
@@ -208,7 +221,7 @@ std::vector<rocksdb::Slice> Unpack(Bytes packed) {
 }
 
 napi_value GetMany(const Call& call) {
-  rocksdb::DB& db = DatabaseOf(call);
+  rocksdb::DB& db = *DatabaseOf(call).db;
   std::vector<rocksdb::Slice> keys = Unpack(call.Buffer(1));
   rocksdb::ReadOptions options;
   if (uint64_t ms = call.Number(2)) {
@@ -234,17 +247,29 @@ napi_value GetMany(const Call& call) {
   return result;
 }
 
-struct Scan {
+struct Scan final : Closable {
   static constexpr napi_type_tag kTag = {0x6b76636c75737465, 2};
   std::string end;
   rocksdb::Slice bound;
-  // Only CloseScan deletes it. A finalizer could run after the database has closed.
-  rocksdb::Iterator* iterator = nullptr;
+  // Valid while there's an iterator.
+  Database* database = nullptr;
+  std::unique_ptr<rocksdb::Iterator> iterator;
   // The iterator advances as late as possible, because it may have to skip many tombstones.
   bool is_row_returned = false;
 
+  ~Scan() { Close(); }
+
+  rocksdb::Status Close() override {
+    if (iterator) {
+      iterator.reset();
+      std::lock_guard lock(database->mutex);
+      database->closables.erase(this);
+    }
+    return rocksdb::Status::OK();
+  }
+
   rocksdb::Iterator& Rows() const {
-    Require(iterator, "the scan is closed");
+    Require(iterator != nullptr, "the scan is closed");
     return *iterator;
   }
 
@@ -265,7 +290,12 @@ napi_value OpenScan(const Call& call) {
   options.iterate_upper_bound = &scan->bound;
   options.fill_cache = call.Number(2) != 0;
   options.background_purge_on_iterator_cleanup = true;
-  scan->iterator = DatabaseOf(call).NewIterator(options);
+  scan->database = &DatabaseOf(call);
+  scan->iterator.reset(scan->database->db->NewIterator(options));
+  {
+    std::lock_guard lock(scan->database->mutex);
+    scan->database->closables.insert(scan.get());
+  }
   return call.Wrap(std::move(scan));
 }
 
@@ -302,9 +332,7 @@ napi_value SkipScan(const Call& call) {
 }
 
 napi_value CloseScan(const Call& call) {
-  Scan& scan = call.Unwrap<Scan>(0);
-  delete scan.iterator;
-  scan.iterator = nullptr;
+  Check(call.Unwrap<Scan>(0).Close());
   return nullptr;
 }
 
@@ -314,23 +342,34 @@ napi_value Write(const Call& call) {
   rocksdb::WriteBatch batch(ToSlice(call.Buffer(1)).ToString());
   rocksdb::WriteOptions options;
   options.sync = call.Number(2) != 0;
-  Check(DatabaseOf(call).Write(options, &batch));
+  Check(DatabaseOf(call).db->Write(options, &batch));
   return nullptr;
 }
 
-napi_value SetOptions(const Call& call) {
-  std::unordered_map<std::string, std::string> options;
-  Check(rocksdb::StringToMap(ToSlice(call.Buffer(1)).ToString(), &options));
-  Check(DatabaseOf(call).SetOptions(options));
+napi_value Reopen(const Call& call) {
+  Database* database = &DatabaseOf(call);
+  rocksdb::Options options;
+  Check(rocksdb::GetOptionsFromString(database->db->GetOptions(),
+                                      ToSlice(call.Buffer(1)).ToString(), &options));
+  Check(std::exchange(database->db, nullptr)->Close());
+  rocksdb::DB* db = nullptr;
+  Check(rocksdb::DB::Open(options, database->location, &db));
+  database->db.reset(db);
   return nullptr;
 }
 
 #endif
 
+// Must match `INTERFACE_VERSION` in addon.ts.
+constexpr uint32_t kInterfaceVersion = 1;
+
 }  // namespace
 
 NAPI_MODULE_INIT() {
+  napi_value version;
+  if (napi_create_uint32(env, kInterfaceVersion, &version) != napi_ok) return nullptr;
   const napi_property_descriptor functions[] = {
+      {"version", nullptr, nullptr, nullptr, nullptr, version, napi_default, nullptr},
       Export<CreateCipher>("createCipher"),
       Export<Crypt<true>>("seal"),
       Export<Crypt<false>>("open"),
@@ -342,7 +381,7 @@ NAPI_MODULE_INIT() {
       Export<SkipScan>("skipScan"),
       Export<CloseScan>("closeScan"),
       Export<Write>("write"),
-      Export<SetOptions>("setOptions"),
+      Export<Reopen>("reopen"),
 #endif
   };
   napi_status status = napi_define_properties(env, exports, std::size(functions), functions);

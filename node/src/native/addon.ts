@@ -4,6 +4,9 @@
  */
 import module from "node:module";
 
+/** Raise it with any change of the functions, so that an older build is ignored. */
+const INTERFACE_VERSION = 1;
+
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
 
@@ -12,6 +15,7 @@ type Crypt = (cipher: Cipher, ...buffers: [Uint8Array, Uint8Array, Uint8Array]) 
 
 /** AES-256-GCM with a context that keeps the expanded key. */
 export interface CipherAddon {
+  readonly version: number;
   createCipher(key: Uint8Array): Cipher;
   readonly seal: Crypt;
   readonly open: Crypt;
@@ -24,7 +28,7 @@ export interface CipherAddon {
 export interface StorageAddon {
   /** Returns the packed values of packed keys, up to the first one after `msMax` (0: no limit). */
   getMany(database: bigint, keys: Uint8Array, msMax: number): Buffer;
-  /** Creates an iterator that stops before `end`. It must be closed before the database. */
+  /** Creates an iterator that stops before `end`. */
   openScan(database: bigint, end: Uint8Array, fillsCache: 0 | 1): Scan;
   seekScan(scan: Scan, key: Uint8Array): void;
   /** Returns packed keys and values in turn. It stops after the row that exceeds `bytesMax`. */
@@ -34,8 +38,8 @@ export interface StorageAddon {
   closeScan(scan: Scan): void;
   /** Writes a batch in RocksDB's own format. */
   write(database: bigint, batch: Uint8Array, syncs: 0 | 1): void;
-  /** Calls `DB::SetOptions` with text of the form `name=value;name=value`. */
-  setOptions(database: bigint, options: Uint8Array): void;
+  /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */
+  reopen(database: bigint, options: Uint8Array): void;
 }
 
 /** The parts of the add-on. Each is null if it's unavailable. */
@@ -53,6 +57,7 @@ function load(path: string): Addon {
     // The add-on links to this library by name, so it must be loaded first.
     requireHere("rocksdb/binding.js");
     const loaded: CipherAddon | (CipherAddon & StorageAddon) = requireHere(path);
+    if (loaded.version !== INTERFACE_VERSION) throw new Error("it's outdated: run make build");
     return { cipher: loaded, storage: "getMany" in loaded ? loaded : null, problem: "" };
   } catch (error) {
     return { cipher: null, storage: null, problem: String(error).replace(/\n.*/s, "") };

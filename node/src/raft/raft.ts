@@ -84,7 +84,7 @@ export class Raft {
     else finishLeaderStep(node);
     const effects = node.outbox.take(this.#changedHardState(), node.commitIndex);
     if (effects.write !== null && effects.write.entries.length > 0) node.log.writeIssued();
-    node.log.evict(node.options.cacheBytesMax);
+    node.log.evict(node.options.cacheBytesMax, replicatedIndex(node));
     return effects;
   }
 
@@ -308,4 +308,13 @@ function progressOf(node: NodeState): readonly Progress[] {
     state: peer.state,
     recentActive: isRecentlyActive(node, peer),
   }));
+}
+
+/** The last committed entry that no follower of this node is waiting for. */
+function replicatedIndex({ commitIndex, leadership }: NodeState): LogIndex {
+  let index = commitIndex;
+  for (const { matchIndex } of leadership?.peers.values() ?? []) {
+    if (matchIndex < index) index = matchIndex;
+  }
+  return index;
 }

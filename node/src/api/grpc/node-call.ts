@@ -38,13 +38,14 @@ function readTimeout(headers: RequestHeaders): number | null {
 }
 
 /** Each connection's last token. The token cache finds the same string without hashing it. */
-const bearers = new WeakMap<Origin, { readonly token: string; readonly authorization: string }>();
+const bearers = new WeakMap<Origin, ReadonlyMap<string, string>>();
 
 function toBearer(token: string, origin: Origin): string {
-  const last = bearers.get(origin);
-  if (last?.token === token) return last.authorization;
+  // A Map compares hashes first, so its timing doesn't reveal a prefix of another client's token.
+  const known = bearers.get(origin)?.get(token);
+  if (known !== undefined) return known;
   const authorization = `Bearer ${token}`;
-  if (origin.connection.isAuthenticated) bearers.set(origin, { token, authorization });
+  if (origin.connection.isAuthenticated) bearers.set(origin, new Map([[token, authorization]]));
   return authorization;
 }
 

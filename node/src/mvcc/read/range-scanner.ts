@@ -60,6 +60,7 @@ const SKIPS_PER_ROW = 4;
 /** About what an event takes with a short key. */
 const EVENT_BYTES = 64;
 
+type View = ReturnType<StateViews["open"]>;
 type Past = OpenedPast & { readonly cursors: readonly RowSource[] };
 
 /** A page whose large values are yet to be read. */
@@ -84,11 +85,11 @@ export class RangeScanner {
   async scan(request: ScanRequest): Promise<ScanResult> {
     const { revision, countMax, limit, grouping } = request;
     const countsMore = revision !== null && countMax > limit && grouping === undefined;
-    const count = countsMore ? await this.#countRecent(request, revision) : null;
-    if (count === null) return await this.#scanPage(request);
-    // This fails if a compaction has taken events that the count needed.
+    if (!countsMore) return await this.#scanPage(request);
     const page = await this.#scanPage({ ...request, countMax: 0 });
-    return page.type === "failed" ? page : { ...page, count };
+    if (page.type === "failed") return page;
+    const count = page.more ? await this.#countRecent(request, revision) : page.rows.length;
+    return count === null ? await this.#scanPage(request) : { ...page, count };
   }
 
   async #scanPage(request: ScanRequest): Promise<ScanResult> {
@@ -137,19 +138,21 @@ export class RangeScanner {
     }
   }
 
-  #openCurrent({ start, end }: ScanRequest, opened: Opened): ReturnType<StateViews["open"]> {
+  #openCurrent({ start, end }: ScanRequest, opened: Opened): View {
     return this.#views.open({ ...currentRange(start, end), sharesMemory: true }, opened);
+  }
+
+  #openEvents(after: Revision, opened: Opened): View {
+    const start = eventKey({ revision: toRevision(after + 1), sub: 0 });
+    return this.#views.open({ start, end: tagRange(TAG_EVENT).end, sharesMemory: true }, opened);
   }
 
   /** Returns null if there are too many events. A compaction may have taken some. */
   #changesSince(
     request: ScanRequest,
     revision: Revision,
-    opened: Opened,
+    { rows, stats }: View,
   ): readonly Change[] | null {
-    const start = eventKey({ revision: toRevision(revision + 1), sub: 0 });
-    const range = { start, end: tagRange(TAG_EVENT).end, sharesMemory: true };
-    const { rows, stats } = this.#views.open(range, opened);
     const bytesMax = this.#options.recentEventBytes;
     if ((stats.revision - revision) * EVENT_BYTES > bytesMax) return null;
     return readRecentChanges(this.#views.engine.path, rows, { ...request, revision, bytesMax });
@@ -157,7 +160,7 @@ export class RangeScanner {
 
   /** What was deleted after `revision`; null if there are too many events since. */
   #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
-    const changes = this.#changesSince(request, revision, opened);
+    const changes = this.#changesSince(request, revision, this.#openEvents(revision, opened));
     if (changes === null) return null;
     const deletes = findRecentDeletes(changes);
     const past = this.#views.openPast(revision, opened);
@@ -167,17 +170,19 @@ export class RangeScanner {
 
   /**
    * Counts the keys at a recent revision without reading them: it counts the current ones, and
-   * undoes the changes since. Returns null for any other revision.
+   * undoes the changes since. Returns null if that isn't possible.
    */
   async #countRecent(request: ScanRequest, revision: Revision): Promise<number | null> {
     const opened: Opened = [];
     try {
       const { rows, stats } = this.#openCurrent(request, opened);
       if (windowFailure(stats, revision) !== null) return null;
-      const isLatest = revision === stats.revision;
-      const changes = isLatest ? [] : this.#changesSince(request, revision, opened);
+      const events = this.#openEvents(revision, opened);
+      // After a write between the two views, the events wouldn't be those of these rows.
+      if (events.stats.batches !== stats.batches) return null;
+      const changes = this.#changesSince(request, revision, events);
       if (changes === null) return null;
-      let keys = 0 - growthOf(changes.filter((change) => change.revision <= stats.revision));
+      let keys = 0 - growthOf(changes);
       while (keys < request.countMax) {
         const skipped = rows.skip(SKIPS_PER_ROW * this.#options.rowsPerSlice);
         if (skipped === 0) return keys;

@@ -16,6 +16,9 @@ import {
 import { EntryCache } from "./entry-cache.ts";
 import { type TermRun, TermRuns } from "./term-runs.ts";
 
+/** The cache of a quiet cluster keeps its last entries, which saves a new leader a read. */
+const UNNEEDED_BYTES_MAX = 64 * 1024;
+
 export class RaftLog {
   readonly #cache = new EntryCache();
   readonly #pendingWrites = new PendingWrites();
@@ -130,8 +133,12 @@ export class RaftLog {
     return entries;
   }
 
-  /** Keeps at most `bytesMax` of the recent entries in memory. */
-  evict(bytesMax: number): void {
+  /**
+   * Keeps at most `bytesMax` of the recent entries in memory.
+   * @param unneeded entries up to here go sooner, before the garbage collector has to move them
+   */
+  evict(bytesMax: number, unneeded: LogIndex = this.#compactedIndex): void {
+    if (this.#cache.bytes > UNNEEDED_BYTES_MAX) this.#cache.dropThrough(unneeded);
     if (this.#cache.bytes > bytesMax) this.#cache.evict(bytesMax);
     this.#lastSlice = null;
   }

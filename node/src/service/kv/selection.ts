@@ -89,7 +89,11 @@ export class Selection {
     // Then the limit ends the scan, and the rest is counted without being returned.
     const isAsStored = filter === undefined && this.#written.length === 0;
     const seen = { start: range.start, last: range.start, keys: 0, isCut: false, continues: false };
-    const scan = { range, keysOnly, ...(isAsStored && { limit: Math.max(1, left) }) };
+    const scan = {
+      range,
+      keysOnly,
+      ...(isAsStored ? { limit: Math.max(1, left) } : { copies: true }),
+    };
     const batches = await this.#scan(scan, (rows, more) => {
       const matching = filter ? rows.filter(({ metadata }) => filter(metadata)) : rows;
       const selected = matching.slice(0, left);

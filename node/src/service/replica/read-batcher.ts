@@ -95,8 +95,8 @@ export class ReadBatcher {
   }
 
   #flush(): void {
-    // After a burst, a lone client waits once.
-    this.#peak = this.#gathered === 1 ? 0 : this.#peak * PEAK_DECAY;
+    // After a burst, a few clients wait only once.
+    this.#peak = Math.min(this.#peak * PEAK_DECAY, 8 * this.#gathered);
     this.#gathered = 0;
     this.#isDue = false;
     this.#timer = undefined;

@@ -44,7 +44,9 @@ export class DeletedRecords {
       if (page.type === "failed") return undefined;
       if (page.more && page.rows.length === SCAN.limit) this.#scattered = revision;
       for (const { key, record } of page.rows) {
-        this.#records.set(`${revision} ${toOrder(key)}`, record);
+        // A copy, because the value is a view of its page.
+        const own = { ...record, value: new Uint8Array(record.value) };
+        this.#records.set(`${revision} ${toOrder(key)}`, own);
       }
       return this.#records.get(name);
     };

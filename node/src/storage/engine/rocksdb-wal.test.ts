@@ -28,12 +28,14 @@ function open(member: string): Promise<Engine> {
   );
 }
 
+/** Leaves out the empty log of an earlier open, which RocksDB keeps until a flush. */
 function logsIn(member: string): readonly { readonly path: string; readonly bytes: number }[] {
   return readdirSync(join(member, STATE))
     .filter((name) => name.endsWith(".log"))
     .sort()
     .map((name) => join(member, STATE, name))
-    .map((path) => ({ path, bytes: statSync(path).size }));
+    .map((path) => ({ path, bytes: statSync(path).size }))
+    .filter(({ bytes }, at, { length }) => bytes > 0 || at === length - 1);
 }
 
 /** Applies entries that make no events: only the batches themselves can show what is missing. */

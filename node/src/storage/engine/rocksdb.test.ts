@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -207,3 +208,14 @@ function readInThread(directory: string, handle: bigint): Promise<unknown> {
     worker.once("exit", () => resolve(response));
   });
 }
+
+test("a process can end with an open iterator", async (context) => {
+  const program = `
+    const { RocksEngine, ROCKS_DEFAULTS } = await import(process.argv[1]);
+    const engine = await RocksEngine.open(process.argv[2], ROCKS_DEFAULTS);
+    const range = { start: Buffer.of(1), end: Buffer.of(2), sharesMemory: true };
+    globalThis.rows = engine.iterate(range);`;
+  const args = [import.meta.resolve("./rocksdb.ts"), await tempDirectory(context)];
+  const { status, stderr } = spawnSync(process.execPath, ["--eval", program, ...args]);
+  assert.equal(status, 0, `${stderr}`);
+});

@@ -115,16 +115,17 @@ function tune(context: DatabaseContext, options: RocksOptions): number {
   const { memtableBytes, compaction, hasLargeMerges } = options;
   if (addon.storage === null || compaction !== "level") return memtableBytes;
   const scale = hasLargeMerges ? 2 : 1;
-  const mergeBytes = Math.floor(scale * memtableBytes);
   const settings = [
     // The binding compresses the lower levels even with `compression: false`.
     "compression_per_level=kNoCompression",
     `level0_file_num_compaction_trigger=${2 * scale}`,
-    `max_bytes_for_level_base=${mergeBytes}`,
-    `target_file_size_base=${Math.floor(mergeBytes / 8)}`,
+    // Every merge rewrites all of the base level, because each new file has all tags.
+    `max_bytes_for_level_base=${Math.floor(memtableBytes / scale)}`,
+    // Most tags only grow at their end. A file with one tag then moves down without a rewrite.
+    "sst_partitioner_factory={id=SstPartitionerFixedPrefixFactory;length=1}",
   ];
-  addon.storage.setOptions(binding.db_get_handle(context), Buffer.from(settings.join(";")));
-  return mergeBytes;
+  addon.storage.reopen(binding.db_get_handle(context), Buffer.from(settings.join(";")));
+  return scale * memtableBytes;
 }
 
 export class RocksEngine implements Engine {
