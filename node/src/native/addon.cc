@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <climits>
 #include <cstring>
 #include <memory>
@@ -38,16 +39,19 @@ class Call {
     Check(napi_get_cb_info(env, info, &count, arguments_, nullptr, nullptr));
   }
 
+  // Saturates, because a limit that wraps around to 0 would end a scan early.
   uint32_t Number(int at) const {
-    uint32_t number;
-    Check(napi_get_value_uint32(env_, arguments_[at], &number));
-    return number;
+    double number;
+    Check(napi_get_value_double(env_, arguments_[at], &number));
+    Require(number >= 0, "invalid argument");
+    return std::min<double>(number, UINT32_MAX);
   }
 
   uint64_t BigInt(int at) const {
     uint64_t number;
     bool is_lossless;
     Check(napi_get_value_bigint_uint64(env_, arguments_[at], &number, &is_lossless));
+    Require(is_lossless, "invalid argument");
     return number;
   }
 

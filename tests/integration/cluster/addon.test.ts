@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { addon } from "../../../node/src/native/index.ts";
+import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
 import { buildAddon } from "../../../scripts/addon.ts";
 
 const cwd = join(import.meta.dirname, "../../../node/src");
@@ -38,11 +39,29 @@ test("make has built the add-on, so the other tests use it", () => {
 
 test("every function rejects arguments of the wrong type", () => {
   for (const [name, call] of Object.entries(addon.cipher ?? assert.fail(addon.problem))) {
-    for (const wrong of [undefined, null, "text", {}, 1]) {
+    for (const wrong of [undefined, null, "text", {}, 1, -1n]) {
       assert.throws(() => call(wrong, wrong, wrong, wrong), Error, name);
     }
   }
 });
+
+if (addon.storage !== null) {
+  test("a scan accepts large limits, and a rejected scan leaves no iterator open", async () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
+    const engine = await RocksEngine.open(directory.path, ROCKS_DEFAULTS);
+    try {
+      const range = { start: Uint8Array.of(1), end: Uint8Array.of(2), sharesMemory: true };
+      const batch = engine.createBatch();
+      batch.put(range.start, range.end);
+      engine.write(batch, { sync: false });
+      assert.equal(engine.iterate(range).skip(2 ** 32), 1);
+      assert.equal(engine.iterate(range).next(Infinity).length, 1);
+      assert.throws(() => engine.iterate({ ...range, start: new Uint8Array(0) }), /key is empty/);
+    } finally {
+      await engine.close();
+    }
+  });
+}
 
 test("the contracts hold if the add-on is missing", () => {
   assertContracts({ KV_ADDON: "./missing.node" }, /Cannot find module/);

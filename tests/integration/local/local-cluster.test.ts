@@ -110,6 +110,7 @@ async function useWithKv(local: LocalRun, directory: string): Promise<void> {
   assert.equal(viaSecret.stdout.toString(), "app/bytes\napp/one\n", viaSecret.stderr);
   const status = await kv(["status"], { env });
   assert.match(status.stdout.toString(), /node-1 +voter[\s\S]*node-2 +voter[\s\S]*node-3 +voter/);
+  assert.match(status.stdout.toString(), /^native add-on: (cipher|not in use).* \(node-/m);
 }
 
 async function surviveKills(local: LocalRun): Promise<void> {

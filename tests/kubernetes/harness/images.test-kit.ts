@@ -15,6 +15,7 @@ const clientContext = join(import.meta.dirname, "client-image");
 const sources = [
   ...["protocol", "node", "client", "cli", "console", "certificates", "operator"],
   ...["package.json", "package-lock.json", "scripts/images*", "scripts/bundle*", clientContext],
+  "scripts/addon.ts",
 ];
 
 const stamp = join(tmpdir(), "kvcluster-e2e-images");
@@ -38,7 +39,7 @@ export async function provideImages(kube: Kube): Promise<Images> {
   const images = { node: named("node"), operator: named("operator"), client };
   // The UID changes when the cluster is recreated, which discards its images.
   const { metadata } = await kube.get("/api/v1/namespaces/kube-system");
-  const loaded = `${metadata.uid} ${await digestOfSources()}`;
+  const loaded = `${metadata.uid} ${process.env["ADDON"] ?? ""} ${await digestOfSources()}`;
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === loaded) return images;
   await (provider === "lab" ? buildImages("lab") : buildForKind(images));
   writeFileSync(stamp, loaded);

@@ -11,8 +11,9 @@ import { encodeGet, encodeKeyValues, encodePut, encodePuts } from "./responses.t
 const random = seededRandom(1);
 
 /** A power of two or the number before it, where the length of a varint can change. */
-function drawNumber(bitsMax = 53): number {
-  return 2 ** Math.floor(random() * bitsMax) - Number(random() < 0.5);
+function drawNumber(bitsMax = 54): number {
+  const number = 2 ** Math.floor(random() * bitsMax) - Number(random() < 0.5);
+  return Math.min(number, Number.MAX_SAFE_INTEGER);
 }
 
 function drawKey(): KeyOfRange {

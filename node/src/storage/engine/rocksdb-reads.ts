@@ -83,7 +83,13 @@ function iterateByRow(context: DatabaseContext, range: EngineRange): RawIterator
 function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange): RawIterator {
   const { start, end, cached, batchBytesMax = ITERATOR_BATCH_BYTES_MAX } = range;
   const scan = native.openScan(handle, end, cached ? 1 : 0);
-  native.seekScan(scan, start);
+  try {
+    native.seekScan(scan, start);
+  } catch (error) {
+    // The engine doesn't track this scan yet, and it must not outlive the database.
+    native.closeScan(scan);
+    throw error;
+  }
   return {
     next: (rowsMax) => unpack(native.readScan(scan, rowsMax, batchBytesMax)),
     skip: (rowsMax) => native.skipScan(scan, rowsMax),

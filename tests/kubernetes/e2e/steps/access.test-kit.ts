@@ -117,7 +117,7 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
   "the image's Node loads the native add-on": async ({ stage, store }) => {
     const flags = ["-n", store.namespace, "exec", `${store.name}-0`, "--"];
     const mapped = await stage.kube.kubectl([...flags, "sh", "-c", "cat /proc/[0-9]*/maps; true"]);
-    assert.ok(mapped.includes("/rocksdb/addon/linux-"));
+    assert.equal(mapped.includes("/rocksdb/addon/linux-"), process.env["ADDON"] !== "0");
   },
 
   "pods of the store see no API token and no variables of their neighbours": async ({
