@@ -70,10 +70,9 @@ const decidedHere = [
   "KVCLUSTER_TLS_CLIENT_CA_FILE",
 ];
 
-/** From node/Containerfile and the operator. Without them, a busy node takes half as much again. */
+/** From node/Containerfile and the operator. The image's mmap threshold is for small pods. */
 const MEMORY_AS_IN_PODS = {
   MALLOC_ARENA_MAX: "2",
-  MALLOC_MMAP_THRESHOLD_: "262144",
   NODE_OPTIONS: "--max-semi-space-size=16",
 };
 
