@@ -26,6 +26,7 @@ function createBench() {
     oldestWriteMs: 0,
     handOvers: 0,
     hasSpace: true,
+    isInstalling: false,
     retained: [] as number[],
     excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
     state: summaryAt(0) as StateSummary,
@@ -54,6 +55,7 @@ function createBench() {
     state: () => world.state,
     oldestWriteMs: () => world.oldestWriteMs,
     snapshotInFlight: () => null,
+    isInstalling: () => world.isInstalling,
     compacted: () => {},
     propose: (command) => {
       world.proposed.push(command);
@@ -181,4 +183,12 @@ test("a long read keeps compacted history for up to 24 grace periods", () => {
     assert.equal(world.retained.at(-1), world.nowMs < 24_000 ? 0 : 10);
     housekeeping.touchHistory(9);
   }
+});
+
+test("the log isn't trimmed while a snapshot replaces it", () => {
+  const { world, housekeeping } = createBench();
+  world.state = summaryAt(30);
+  world.isInstalling = true;
+  housekeeping.tick();
+  assert.deepEqual(world.trims, []);
 });

@@ -27,6 +27,8 @@ export interface HousekeepingPorts extends HashCheckPorts {
   /** Age of the oldest write that is not durable yet, ms. */
   oldestWriteMs(): number;
   snapshotInFlight(): LogIndex | null;
+  /** Storage is switching to a snapshot, which may replace the log. */
+  isInstalling(): boolean;
   compacted(at: { readonly index: LogIndex; readonly term: Term }): void;
   handOver(): Promise<unknown>;
 }
@@ -123,7 +125,7 @@ export class Housekeeping {
   }
 
   #trim(): void {
-    if (this.#trimming) return;
+    if (this.#trimming || this.#ports.isInstalling()) return;
     const status = this.#ports.status();
     const target = trimTarget(this.#limits, {
       status,

@@ -302,6 +302,7 @@ export class Replica implements ReplicaService {
       state: () => this.#applier.summary,
       oldestWriteMs: () => this.#loop.oldestWriteMs(),
       snapshotInFlight: () => this.#sender.oldestIndex(),
+      isInstalling: () => this.#receiver.installing,
       compacted: (at) => this.#loop.input({ type: "compacted", ...at }),
       propose: (command) => this.propose(command, options.hashCheckMs),
       send: (to, message) => transport.send(to, message),
