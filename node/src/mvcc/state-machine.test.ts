@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
 import {
+  applyAll,
   bytes,
   commandEntry,
   configurationEntry,
@@ -9,9 +10,10 @@ import {
   noopEntry,
   ORIGIN,
   put,
+  readerOf,
   remove,
 } from "../../testing/mvcc/state.ts";
-import { type Command, toRevision } from "../kv/index.ts";
+import { type Command, type ImportStep, toRevision } from "../kv/index.ts";
 import { type Entry, toLogIndex } from "../raft/index.ts";
 import { StorageError } from "./errors.ts";
 import {
@@ -218,4 +220,34 @@ test("a write-back is due after so many bytes, and neither again before nor afte
   assert.equal(state.isWriteBackDue, true);
   state.sync();
   assert.equal(state.isWriteBackDue, false);
+});
+
+/** At revision 10, an import has loaded a large value, removed it and loaded it again. */
+function reloaded(): ReturnType<typeof open> {
+  const { engine, state } = open();
+  const revisions = { modRevision: toRevision(5), createRevision: toRevision(5) };
+  const record = { key: bytes("a"), ...revisions, lease: 0n, value: new Uint8Array(5000) };
+  const steps: readonly ImportStep[] = [
+    { type: "begin", source: "etcd" },
+    { type: "rebase", revision: toRevision(10) },
+    ...[1, 0, 1].map((version) => ({ type: "load", changes: [{ ...record, version }] }) as const),
+    { type: "finish" },
+  ];
+  applyAll(
+    state,
+    ...steps.map((step, at) => ({ type: "import", run: "", sequence: at + 1, step }) as const),
+  );
+  return { engine, state };
+}
+
+test("a record that is loaded again stays in the history after its deletion", () => {
+  const { engine, state } = reloaded();
+  applyAll(state, remove("a"));
+  assert.equal(readerOf(engine).getAt(bytes("a"), toRevision(10)).type, "found");
+});
+
+test("a compaction keeps the value of a record that is loaded again", () => {
+  const { engine, state } = reloaded();
+  while (state.isCompactionPending) state.removeCompacted();
+  assert.equal(readerOf(engine).getAt(bytes("a"), null).type, "found");
 });

@@ -151,6 +151,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
 export function readsRange(command: Command): boolean {
   return (
     (command.type === "idempotent" && readsRange(command.command)) ||
+    (command.type === "import" && command.step.type === "load") ||
     command.type === "deleteRange" ||
     command.type === "revokeLease" ||
     command.type === "expireLease" ||

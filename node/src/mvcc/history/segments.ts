@@ -157,6 +157,8 @@ export class CurrentSegment {
   #first: Revision | null;
   /** A segment that began by then ended there. */
   #boundary = toRevision(0);
+  /** Like `#boundary`, but a compaction doesn't rely on it. */
+  #split = 0;
   #bytes = 0;
   #revisionsMax = 0;
   #bytesMax = 0;
@@ -178,7 +180,7 @@ export class CurrentSegment {
   advance(kept: HistorySegmentWindow): void {
     const isFull =
       this.#first === null ||
-      this.#first <= this.#boundary ||
+      this.#first <= Math.max(this.#boundary, this.#split) ||
       kept.revision - this.#first >= this.#revisionsMax ||
       this.#bytes >= this.#bytesMax;
     if (!isFull) return;
@@ -190,16 +192,20 @@ export class CurrentSegment {
   /** Continues a revision. A compaction or a restart may have dropped its segment meanwhile. */
   resume(kept: HistorySegmentWindow): void {
     const first = this.#first;
-    const hasEnded = first === null || (first <= this.#boundary && this.#boundary < kept.revision);
-    if (hasEnded) this.advance(kept);
+    const hasEndedAt = (end: number): boolean => (first ?? 0) <= end && end < kept.revision;
+    if (first === null || [this.#boundary, this.#split].some(hasEndedAt)) this.advance(kept);
   }
 
   /**
    * Values with an older encryption key are only in segments that end where the re-encryption did,
    * so that a compaction there removes all of them.
+   *
+   * A segment also ends after records were loaded. Such a record can be older than a tombstone of
+   * its key, which would hide it in the same segment.
    */
-  follow({ reencryption }: ClusterSettings): void {
-    this.#boundary = reencryption?.revision ?? toRevision(0);
+  follow(settings: ClusterSettings): void {
+    this.#boundary = settings.reencryption?.revision ?? toRevision(0);
+    this.#split = settings.import?.base ?? 0;
   }
 
   /** The segments that a compaction may remove, see `deadSegments`. */
@@ -237,6 +243,16 @@ export class CurrentSegment {
 export interface HistorySegmentWindow {
   readonly revision: Revision;
   readonly compactRevision: Revision;
+}
+
+/** All segments that have rows, newest first. */
+export function storedSegments(engine: Engine): readonly Revision[] {
+  const rows = engine.iterate({ ...tagRange(TAG_HISTORY), values: false });
+  try {
+    return [...historySegmentsAfter(engine.path, rows, toRevision(0))];
+  } finally {
+    rows.close();
+  }
 }
 
 function newestSegment(engine: Engine): Revision | null {
@@ -287,19 +303,14 @@ function deadSegments(
   { revision, compactRevision }: HistorySegmentWindow,
   boundary: Revision,
 ): KeyRange | null {
-  const rows = engine.iterate({ ...tagRange(TAG_HISTORY), values: false });
-  try {
-    const segments = [...historySegmentsAfter(engine.path, rows, toRevision(0))];
-    const isAllDead = revision === compactRevision;
-    const last = segments.findIndex((segment) => segment <= compactRevision + 1);
-    // Every segment begins after the compact revision: none ended by then.
-    if (last < 0 && !isAllDead) return null;
-    const isLastDead = boundary <= compactRevision && (segments[last] ?? revision) <= boundary;
-    const newest = segments[isAllDead ? 0 : isLastDead ? last : last + 1];
-    const oldest = segments.at(-1);
-    if (newest === undefined || oldest === undefined) return null;
-    return { start: historySegmentRange(newest).start, end: historySegmentRange(oldest).end };
-  } finally {
-    rows.close();
-  }
+  const segments = storedSegments(engine);
+  const isAllDead = revision === compactRevision;
+  const last = segments.findIndex((segment) => segment <= compactRevision + 1);
+  // Every segment begins after the compact revision: none ended by then.
+  if (last < 0 && !isAllDead) return null;
+  const isLastDead = boundary <= compactRevision && (segments[last] ?? revision) <= boundary;
+  const newest = segments[isAllDead ? 0 : isLastDead ? last : last + 1];
+  const oldest = segments.at(-1);
+  if (newest === undefined || oldest === undefined) return null;
+  return { start: historySegmentRange(newest).start, end: historySegmentRange(oldest).end };
 }

@@ -36,6 +36,7 @@ import {
   type StoredEvent,
   type StoredLease,
   type StoredRecord,
+  supersededValueKey,
   TAG_KEY,
   TOMBSTONE,
   toRevision,
@@ -54,6 +55,7 @@ import {
   CurrentSegment,
   type HistorySegmentLimits,
   type HistorySegmentWindow,
+  storedSegments,
 } from "../history/segments.ts";
 import {
   BATCHES_KEY,
@@ -411,11 +413,20 @@ export class PendingEffects implements StateView, EffectSink {
     } else {
       this.#hash(encodeRecord(record));
       const stored = this.#detachLarge(key, record);
+      if (stored !== record) this.#revive(valueKey(key, record.modRevision));
       this.#batch.put(currentKey(key), encodeRecord(stored));
       this.#overlay.change(key, stored);
     }
     this.stats.keys += Number(record !== undefined) - Number(previous !== undefined);
     this.#leases.move(key, previous?.lease ?? NO_LEASE, record?.lease ?? NO_LEASE);
+  }
+
+  /** Keeps a compaction from deleting a value that was superseded here, and is loaded again. */
+  #revive(location: Uint8Array): void {
+    if (this.#engine.getMany([location])[0] === undefined) return;
+    for (const segment of storedSegments(this.#engine)) {
+      this.#batch.delete(supersededValueKey(segment, location));
+    }
   }
 
   addEvent(event: StoredEvent): void {
