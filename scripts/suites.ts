@@ -71,6 +71,7 @@ export const suites: readonly Suite[] = [
     findObstacle: whyNoPowerLoss,
   },
   { name: "cluster", tier: "test-integration" },
+  { name: "sharding", tier: "test-integration" },
   { name: "local", tier: "test-integration" },
   { name: "console", tier: "test-integration", findObstacle: whyNoBrowser },
   { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },

@@ -11,7 +11,10 @@ import type {
   JoinBody,
   LeaderResponse,
   MemberAddressesBody,
+  MoveRequest,
   NodeIdentity,
+  ShardingRequest,
+  ShardsResponse,
   Verb,
 } from "@kvcluster/protocol";
 import { encodeKeyQuery, MEMBER_NAME_PATTERN, verbs } from "@kvcluster/protocol";
@@ -34,6 +37,7 @@ import {
   decodeClusterSecurity,
   decodeIdentity,
   decodeLeader,
+  decodeShards,
 } from "./http/decode-documents.ts";
 import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
@@ -281,12 +285,60 @@ export class ClusterAdmin {
     return decodeClusterSecurity(await this.#requester.send(call, options));
   }
 
+  /**
+   * Returns the shards, their ranges and the running move. An unsharded store has one shard. Needs
+   * the `admin` verb.
+   *
+   * @example
+   * console.log((await client.admin.shards()).ranges);
+   */
+  async shards(options: CallOptions = {}): Promise<ShardsResponse> {
+    const call = { kind: "read", method: "GET", path: "/v1/shards" } as const;
+    return decodeShards(await this.#requester.send(call, options));
+  }
+
+  /**
+   * Declares the shards beside shard 0, and the prefixes. The data moves in the background, until
+   * `settled` is true.
+   *
+   * @throws SHARDING_INVALID, SHARDING_CONFLICT or SHARD_UNAVAILABLE.
+   * @example
+   * await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
+   */
+  async configureShards(body: ShardingRequest, options: CallOptions = {}): Promise<ShardsResponse> {
+    return decodeShards(await this.#send("PUT", { path: "/v1/shards", body }, options));
+  }
+
+  /**
+   * Starts to move all keys with a prefix to a shard. The move has ended when `requested` is null.
+   *
+   * @throws SHARDING_INVALID, SHARDING_CONFLICT or SHARD_UNAVAILABLE.
+   * @example
+   * await client.admin.moveRange({ prefix: "users/anna/", shard: 2 });
+   */
+  async moveRange(body: MoveRequest, options: CallOptions = {}): Promise<ShardsResponse> {
+    return decodeShards(await this.#post("/v1/shards/move", body, options));
+  }
+
+  /**
+   * Cancels the running move. One that has already switched its range finishes.
+   *
+   * @throws SHARDING_CONFLICT if no move is running.
+   * @example
+   * await client.admin.cancelMove();
+   */
+  async cancelMove(options: CallOptions = {}): Promise<ShardsResponse> {
+    return decodeShards(
+      await this.#send("DELETE", { path: "/v1/shards/move", body: null }, options),
+    );
+  }
+
   #post(path: string, body: object | null, options: CallOptions): Promise<HttpResponse> {
     return this.#send("POST", { path, body }, options);
   }
 
   #send(
-    method: "POST" | "PATCH",
+    method: "POST" | "PUT" | "PATCH" | "DELETE",
     request: { readonly path: string; readonly body: object | null },
     options: CallOptions,
   ): Promise<HttpResponse> {

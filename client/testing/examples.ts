@@ -178,6 +178,18 @@ async () => {
 console.log(await client.admin.security());
 },
 async () => {
+console.log((await client.admin.shards()).ranges);
+},
+async () => {
+await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
+},
+async () => {
+await client.admin.moveRange({ prefix: "users/anna/", shard: 2 });
+},
+async () => {
+await client.admin.cancelMove();
+},
+async () => {
 await using lease = await client.lease({ ttlMs: 10_000 });
 if (lease.remainingMs() > 1000) console.log("safe for another second");
 },

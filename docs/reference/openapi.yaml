@@ -64,15 +64,16 @@ components:
         415, `UNSUPPORTED_ENCODING` 415, `EXPECTATION_FAILED` 417, `HEADERS_TOO_LARGE` 431,
         `UNAUTHENTICATED` 401, `TOKEN_INVALID` 401, `TOKEN_EXPIRED` 401, `TOKEN_NOT_YET_VALID` 401,
         `LOGIN_FAILED` 401, `FORBIDDEN` 403, `LIMIT_REACHED` 429, `KEY_NOT_FOUND` 404,
-        `CONDITION_FAILED` 412, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED` 422, `RANGE_TOO_LARGE`
-        422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422, `TOO_MANY_LEASES` 409,
-        `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED` 410, `MEMBER_NOT_FOUND`
-        404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409, `CHANGE_REJECTED` 409, `INTERNAL`
-        500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503,
-        `NOT_BOOTSTRAPPED` 503, `STARTING` 503, `REMOVED` 503, `CORRUPT` 503, `NEWER_VERSION` 503,
-        `IMPORT_IN_PROGRESS` 503, `IMPORT_CONFLICT` 409, `IMPORT_INVALID` 422, `UPGRADE_PENDING`
-        503, `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504,
-        `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
+        `CONDITION_FAILED` 412, `CROSS_PARTITION` 400, `DUPLICATE_KEY` 422, `IDEMPOTENCY_KEY_REUSED`
+        422, `RANGE_TOO_LARGE` 422, `LEASE_EXISTS` 409, `LEASE_NOT_FOUND` 404, `LEASE_FULL` 422,
+        `TOO_MANY_LEASES` 409, `QUOTA_EXCEEDED` 409, `REVISION_IN_FUTURE` 400, `REVISION_COMPACTED`
+        410, `MEMBER_NOT_FOUND` 404, `ALREADY_BOOTSTRAPPED` 409, `STALE_ADMISSION` 409,
+        `CHANGE_REJECTED` 409, `INTERNAL` 500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503,
+        `SHARD_UNAVAILABLE` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503, `NOT_BOOTSTRAPPED` 503,
+        `STARTING` 503, `REMOVED` 503, `CORRUPT` 503, `NEWER_VERSION` 503, `IMPORT_IN_PROGRESS` 503,
+        `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409, `IMPORT_CONFLICT` 409, `IMPORT_INVALID`
+        422, `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503,
+        `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
     PutResponse:
       type: object
       required:
@@ -4206,6 +4207,1529 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/AccessRules"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/shards:
+    get:
+      operationId: getV1Shards
+      summary: List the shards, their ranges and the running move
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - prefixes
+                  - pendingPrefixes
+                  - balance
+                  - settled
+                  - shards
+                  - ranges
+                  - requested
+                  - move
+                  - lastMove
+                  - hotspots
+                properties:
+                  prefixes:
+                    type: array
+                    items:
+                      type: string
+                  pendingPrefixes:
+                    anyOf:
+                      - type: array
+                        items:
+                          type: string
+                      - type: "null"
+                  balance:
+                    type: boolean
+                  settled:
+                    type: boolean
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - clusterId
+                        - members
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - number
+                        - phase
+                        - available
+                        - leader
+                        - revision
+                        - freeBytes
+                      properties:
+                        clusterId:
+                          type: string
+                          pattern: ^[0-9a-f]{32}$
+                        members:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - peerAddress
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                              peerAddress:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                            additionalProperties: false
+                          minItems: 1
+                          maxItems: 16
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        number:
+                          type: integer
+                          minimum: 0
+                        phase:
+                          enum:
+                            - filling
+                            - active
+                            - draining
+                        available:
+                          type: boolean
+                        leader:
+                          anyOf:
+                            - type: string
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        freeBytes:
+                          type: integer
+                          minimum: 0
+                  ranges:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - shard
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                            keyBase64:
+                              type: string
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        shard:
+                          type: integer
+                          minimum: 0
+                  requested:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - shard
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          shard:
+                            type: integer
+                            minimum: 0
+                      - type: "null"
+                  move:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  lastMove:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  hotspots:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - kind
+                        - partition
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        kind:
+                          enum:
+                            - hot
+                            - large
+                        partition:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    put:
+      operationId: putV1Shards
+      summary: Declare the shards and prefixes. The data moves in the background
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required:
+                - prefixes
+                - shards
+              properties:
+                prefixes:
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 256
+                  maxItems: 64
+                shards:
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - clusterId
+                      - members
+                    properties:
+                      clusterId:
+                        type: string
+                        pattern: ^[0-9a-f]{32}$
+                      members:
+                        type: array
+                        items:
+                          type: object
+                          required:
+                            - name
+                            - peerAddress
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 300
+                            peerAddress:
+                              type: string
+                              minLength: 1
+                              maxLength: 300
+                          additionalProperties: false
+                        minItems: 1
+                        maxItems: 16
+                    additionalProperties: false
+                  maxItems: 15
+                  description: All but shard 0
+                balance:
+                  type: boolean
+                retainMs:
+                  type: integer
+                  minimum: 0
+                  maximum: 86400000
+              additionalProperties: false
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - prefixes
+                  - pendingPrefixes
+                  - balance
+                  - settled
+                  - shards
+                  - ranges
+                  - requested
+                  - move
+                  - lastMove
+                  - hotspots
+                properties:
+                  prefixes:
+                    type: array
+                    items:
+                      type: string
+                  pendingPrefixes:
+                    anyOf:
+                      - type: array
+                        items:
+                          type: string
+                      - type: "null"
+                  balance:
+                    type: boolean
+                  settled:
+                    type: boolean
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - clusterId
+                        - members
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - number
+                        - phase
+                        - available
+                        - leader
+                        - revision
+                        - freeBytes
+                      properties:
+                        clusterId:
+                          type: string
+                          pattern: ^[0-9a-f]{32}$
+                        members:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - peerAddress
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                              peerAddress:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                            additionalProperties: false
+                          minItems: 1
+                          maxItems: 16
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        number:
+                          type: integer
+                          minimum: 0
+                        phase:
+                          enum:
+                            - filling
+                            - active
+                            - draining
+                        available:
+                          type: boolean
+                        leader:
+                          anyOf:
+                            - type: string
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        freeBytes:
+                          type: integer
+                          minimum: 0
+                  ranges:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - shard
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                            keyBase64:
+                              type: string
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        shard:
+                          type: integer
+                          minimum: 0
+                  requested:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - shard
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          shard:
+                            type: integer
+                            minimum: 0
+                      - type: "null"
+                  move:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  lastMove:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  hotspots:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - kind
+                        - partition
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        kind:
+                          enum:
+                            - hot
+                            - large
+                        partition:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/shards/move:
+    post:
+      operationId: postV1ShardsMove
+      summary: Start to move a prefix to a shard
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required:
+                - prefix
+                - shard
+              properties:
+                prefix:
+                  type: string
+                  maxLength: 512
+                shard:
+                  type: integer
+                  minimum: 0
+              additionalProperties: false
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - prefixes
+                  - pendingPrefixes
+                  - balance
+                  - settled
+                  - shards
+                  - ranges
+                  - requested
+                  - move
+                  - lastMove
+                  - hotspots
+                properties:
+                  prefixes:
+                    type: array
+                    items:
+                      type: string
+                  pendingPrefixes:
+                    anyOf:
+                      - type: array
+                        items:
+                          type: string
+                      - type: "null"
+                  balance:
+                    type: boolean
+                  settled:
+                    type: boolean
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - clusterId
+                        - members
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - number
+                        - phase
+                        - available
+                        - leader
+                        - revision
+                        - freeBytes
+                      properties:
+                        clusterId:
+                          type: string
+                          pattern: ^[0-9a-f]{32}$
+                        members:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - peerAddress
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                              peerAddress:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                            additionalProperties: false
+                          minItems: 1
+                          maxItems: 16
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        number:
+                          type: integer
+                          minimum: 0
+                        phase:
+                          enum:
+                            - filling
+                            - active
+                            - draining
+                        available:
+                          type: boolean
+                        leader:
+                          anyOf:
+                            - type: string
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        freeBytes:
+                          type: integer
+                          minimum: 0
+                  ranges:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - shard
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                            keyBase64:
+                              type: string
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        shard:
+                          type: integer
+                          minimum: 0
+                  requested:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - shard
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          shard:
+                            type: integer
+                            minimum: 0
+                      - type: "null"
+                  move:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  lastMove:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  hotspots:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - kind
+                        - partition
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        kind:
+                          enum:
+                            - hot
+                            - large
+                        partition:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    delete:
+      operationId: deleteV1ShardsMove
+      summary: Cancel the running move
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - prefixes
+                  - pendingPrefixes
+                  - balance
+                  - settled
+                  - shards
+                  - ranges
+                  - requested
+                  - move
+                  - lastMove
+                  - hotspots
+                properties:
+                  prefixes:
+                    type: array
+                    items:
+                      type: string
+                  pendingPrefixes:
+                    anyOf:
+                      - type: array
+                        items:
+                          type: string
+                      - type: "null"
+                  balance:
+                    type: boolean
+                  settled:
+                    type: boolean
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - clusterId
+                        - members
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - number
+                        - phase
+                        - available
+                        - leader
+                        - revision
+                        - freeBytes
+                      properties:
+                        clusterId:
+                          type: string
+                          pattern: ^[0-9a-f]{32}$
+                        members:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - peerAddress
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                              peerAddress:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                            additionalProperties: false
+                          minItems: 1
+                          maxItems: 16
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        number:
+                          type: integer
+                          minimum: 0
+                        phase:
+                          enum:
+                            - filling
+                            - active
+                            - draining
+                        available:
+                          type: boolean
+                        leader:
+                          anyOf:
+                            - type: string
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        freeBytes:
+                          type: integer
+                          minimum: 0
+                  ranges:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - shard
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                            keyBase64:
+                              type: string
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        shard:
+                          type: integer
+                          minimum: 0
+                  requested:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - shard
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          shard:
+                            type: integer
+                            minimum: 0
+                      - type: "null"
+                  move:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  lastMove:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  hotspots:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - kind
+                        - partition
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        kind:
+                          enum:
+                            - hot
+                            - large
+                        partition:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
         default:
           description: A problem document (RFC 9457)
           content:

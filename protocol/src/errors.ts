@@ -238,6 +238,13 @@ const dataErrors = {
       "ETag.",
     action: "Read the key again, then decide whether to write.",
   },
+  CROSS_PARTITION: {
+    status: 400,
+    title: "Request spans several partitions",
+    retryable: false,
+    meaning: "In a sharded store, an atomic request must stay in one partition. Nothing changed.",
+    action: "Put its keys in one partition, or send a batch or range delete with atomic=false.",
+  },
   DUPLICATE_KEY: {
     status: 422,
     title: "Duplicate key",
@@ -382,6 +389,13 @@ const serverErrors = {
     meaning: "The node found no leader before the deadline. The request had no effect.",
     action: "Retry on any node after the time in Retry-After.",
   },
+  SHARD_UNAVAILABLE: {
+    status: 503,
+    title: "Shard unavailable",
+    retryable: true,
+    meaning: "A shard that the request needs is down or unreachable. The request had no effect.",
+    action: "Retry later. The detail has the shard's number, and `kv shards` shows its state.",
+  },
   OVERLOADED: {
     status: 503,
     title: "Overloaded",
@@ -441,6 +455,20 @@ const serverErrors = {
     action:
       "Finish `kv copy-etcd` or `kv snapshot import-etcd`. If the command was interrupted, run " +
       "it again, or end the import with `kv copy-etcd --abandon`.",
+  },
+  SHARDING_INVALID: {
+    status: 400,
+    title: "Invalid prefixes, shard or move",
+    retryable: false,
+    meaning: "A prefix or a move would cut a partition, or a shard is unknown. Nothing changed.",
+    action: "Correct what the detail names. `kv shards` lists the prefixes and shards.",
+  },
+  SHARDING_CONFLICT: {
+    status: 409,
+    title: "Shards can't be changed now",
+    retryable: false,
+    meaning: "Another move is running, a disk is too full, or a node isn't set up for its shard.",
+    action: "Fix what the detail names, and repeat the request.",
   },
   IMPORT_CONFLICT: {
     status: 409,

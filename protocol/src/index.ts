@@ -142,6 +142,21 @@ export {
   type MemberSecurity,
 } from "./security.ts";
 export {
+  type KeyBounds,
+  type MoveRequest,
+  type MoveStatus,
+  moveRequestSchema,
+  SHARD_RETAIN_MS_DEFAULT,
+  type ShardAddress,
+  type ShardingRequest,
+  type ShardRange,
+  type ShardStatus,
+  type ShardsResponse,
+  type ShardUsage,
+  shardingRequestSchema,
+  shardsResponseSchema,
+} from "./shards.ts";
+export {
   type Alarm,
   type EncryptionKey,
   type EncryptionStatus,

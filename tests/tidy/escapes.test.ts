@@ -19,7 +19,7 @@ import {
 } from "./source-files.test-kit.ts";
 
 const DECODER = /(^|[/-])(codec|decode|decoder|decoding|types)([./-])/;
-const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica))\//;
+const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica|shards))\//;
 
 /** Decoders turn bytes into branded types, and tests build what decoders would reject. */
 function mayCast(path: string): boolean {

@@ -47,7 +47,9 @@ import {
   putResponseSchema,
   type Readiness,
   readinessSchema,
+  type ShardsResponse,
   type StateHash,
+  shardsResponseSchema,
   stateHashSchema,
   transactionResponseSchema,
   type WatchedRevision,
@@ -150,6 +152,7 @@ export const decodeClusterHistory: Decode<ClusterHistory> = documentOf(
   clusterHistorySchema,
   "ClusterHistory",
 );
+export const decodeShards: Decode<ShardsResponse> = documentOf(shardsResponseSchema, "shards");
 export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
   clusterSecuritySchema,
   "ClusterSecurity",

@@ -423,6 +423,14 @@ export const configSchema = Type.Object(
         { default: "" },
       ),
     }),
+    sharding: section({
+      shard: number("The number of this node's shard. With -1, the store can't be sharded.", {
+        min: -1,
+        max: 15,
+        default: -1,
+        unit: "count",
+      }),
+    }),
     listen: listenSchema,
     tls: tlsSchema,
     advertise: advertiseSchema,

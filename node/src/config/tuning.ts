@@ -101,6 +101,10 @@ const rules = {
     /** Reads that wait for a new leader's first commit. */
     pendingReadsMax: fixed(10_000, "limits.requestsInFlightMax"),
   },
+  sharding: {
+    /** How long a shard must stay above the mean before the balancer acts. */
+    imbalanceMs: fixed(300_000, "sharding.shard"),
+  },
   replica: {
     /** Queued messages from peers. Further ones are dropped. */
     inboxItemsMax: fixed(16_384, "memoryBytes"),

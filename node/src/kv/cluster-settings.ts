@@ -49,7 +49,8 @@ export function settingsAfter(
   switch (command.type) {
     case "changeSettings": {
       const changed = changedSettings(view, command, configurationIndex);
-      return changed && settings.import ? { ...changed, import: settings.import } : changed;
+      const { reencryption: _, ...kept } = settings;
+      return changed && { ...kept, ...changed };
     }
     case "beginReencryption":
     case "reencrypt": {

@@ -3,10 +3,17 @@
  * (codec/). Everything here is deterministic and does no I/O.
  */
 
-export { applyCommand, isRetriedByProposer, keysRead, readsRange } from "./apply/apply.ts";
-export { LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
+export {
+  applyCommand,
+  isRetriedByProposer,
+  keysRead,
+  leasedPuts,
+  readsRange,
+} from "./apply/apply.ts";
+export { isGuest, LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
-export type { EffectSink, StateView } from "./apply/state.ts";
+export { tenuresFrom } from "./apply/shard.ts";
+export type { EffectSink, LeaseMarks, StateView } from "./apply/state.ts";
 export { holdsFor, satisfies } from "./apply/transaction.ts";
 export {
   checkFeatureVersion,
@@ -20,6 +27,7 @@ export {
   writeSealingKey,
 } from "./cluster-settings.ts";
 export {
+  commandFormat,
   decodeCommand,
   encodeCommand,
   isRetryableCommand,
@@ -40,6 +48,8 @@ export {
   decodeRecordInBlock,
   encodeIdempotencyRecord,
   encodeRecordBlock,
+  idempotencyRecordFormat,
+  RECORD_KEY_LENGTH_MAX,
 } from "./codec/idempotency.ts";
 export { readImportState, writeImportState } from "./codec/import.ts";
 export { decodeLease, encodeLease } from "./codec/lease.ts";
@@ -62,6 +72,13 @@ export {
   writeRecord,
 } from "./codec/record.ts";
 export { fromNumbers, isFailure, toNumbers } from "./codec/result.ts";
+export {
+  copiedBatchFormat,
+  cursorFormat,
+  intervalFormat,
+  memberFormat,
+  shardStateFormat,
+} from "./codec/shard.ts";
 export { transactionBytes } from "./codec/transaction.ts";
 export {
   currentKey,
@@ -111,6 +128,49 @@ export {
 } from "./engine-layout.ts";
 export { readReencryption, withValue, writeReencryption } from "./reencryption.ts";
 export {
+  acceptsWrites,
+  firstShardState,
+  isSharded,
+  isVisibleEvent,
+  owns,
+  readCeiling,
+  revisionAfter,
+  revisionStride,
+  SHARDS_MAX,
+} from "./shard/fence.ts";
+export {
+  ALL_KEYS,
+  byStart,
+  clip,
+  covers,
+  encloses,
+  findInterval,
+  fromBound,
+  hasKey,
+  hasKeys,
+  hull,
+  keyInterval,
+  LAST,
+  overlaps,
+  prefixInterval,
+  toBound,
+  toInterval,
+} from "./shard/intervals.ts";
+export { findCrossing, findCut, type Partition, partitionOf } from "./shard/partitions.ts";
+export type {
+  CopyCursor,
+  Incoming,
+  Interval,
+  Move,
+  PastTenure,
+  ShardEntry,
+  ShardMap,
+  ShardMember,
+  ShardState,
+  Size,
+  Tenure,
+} from "./shard/types.ts";
+export {
   allComparisons,
   allOperations,
   allPuts,
@@ -126,6 +186,7 @@ export type {
   Comparison,
   ComparisonOperator,
   Condition,
+  CopiedBatch,
   DeleteOperation,
   IdempotencyMark,
   IdempotencyRecord,
@@ -146,6 +207,7 @@ export type {
   RetryableCommand,
   Revision,
   SealingKey,
+  ShardStep,
   StoredLease,
   StoredRecord,
   Transaction,

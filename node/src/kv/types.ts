@@ -3,6 +3,8 @@
  * never decreases. All effects of a command share one new revision, and nothing else advances it.
  */
 
+import type { CopyCursor, Interval, Move, ShardMap, ShardState, Size } from "./shard/types.ts";
+
 /** The store's revision: 1 in a new cluster, plus one for each command that changes keys. */
 export type Revision = number & { readonly __brand: "Revision" };
 
@@ -84,6 +86,8 @@ export interface StoredLease extends Lease {
   readonly grantedAt: number;
   /** The lease hasn't been renewed since this time of the lease clock, in ms. null: it may have. */
   readonly idleSinceMs: number | null;
+  /** In a sharded store: encloses all keys that were ever attached. Absent before the first. */
+  readonly span?: Interval;
 }
 
 /** Identifies a lease, although its ID can be granted again. */
@@ -189,6 +193,8 @@ export interface ClusterSettings {
   readonly reencryption?: Reencryption;
   /** The latest import. Only `import` commands change it. */
   readonly import?: ImportState;
+  /** Absent if sharding was never configured. Only `shard` commands change it. */
+  readonly sharding?: ShardState;
 }
 
 /** The progress of an import from etcd (apply/import.ts). */
@@ -249,6 +255,57 @@ export interface ImportCommand {
   readonly step: ImportStep;
 }
 
+/** What one step of a move has read from its source. */
+export interface CopiedBatch {
+  /** Where the next step starts. */
+  readonly cursor: CopyCursor;
+  /** The current records of distinct keys. Version 0: the key no longer exists. */
+  readonly changes: readonly ImportedChange[];
+  readonly records: readonly IdempotencyRecord[];
+}
+
+/** A change of a shard's state (apply/shard.ts). A `move` is a move or its ID. */
+export type ShardStep =
+  /** Stores the map. The first one also tells the cluster which shard it is. */
+  | { readonly type: "configure"; readonly shard: number; readonly map: ShardMap }
+  /** Raises the revision: the shard will never write at or below it. */
+  | { readonly type: "advance"; readonly revision: number }
+  /** Compacts, and drops the tenures that have no history left. */
+  | { readonly type: "forget"; readonly revision: number }
+  /** On the target: starts the copy. */
+  | { readonly type: "begin"; readonly move: Move }
+  /** On the target: installs a batch that was read after `steps` earlier ones. */
+  | {
+      readonly type: "copy";
+      readonly move: number;
+      readonly steps: number;
+      readonly batch: CopiedBatch;
+    }
+  /** On the source: rejects writes to the range. */
+  | { readonly type: "freeze"; readonly move: Move }
+  /** On the source: ends the freeze of this revision. The move may freeze the range again. */
+  | { readonly type: "thaw"; readonly revision: number }
+  /** On the source: decides that the move never happens. */
+  | { readonly type: "cancel"; readonly move: number }
+  /** On the source: gives the range up, if the copy is complete as of its freeze. */
+  | {
+      readonly type: "release";
+      readonly move: Move;
+      readonly copiedRevision: number;
+      readonly targetRevision: number;
+      readonly size: Size;
+    }
+  /** On the target, after the release: starts to serve the range. */
+  | { readonly type: "adopt"; readonly move: number; readonly until: number }
+  /** On the target, after the cancellation: turns the copy into garbage. */
+  | { readonly type: "discard"; readonly move: number }
+  /** Deletes a part of the move's garbage. */
+  | { readonly type: "purge"; readonly move: number }
+  /** On shard 0: records that the lease may get keys in `span`. */
+  | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
+  /** Deletes the keys of a lease that has ended, unless one was attached after `grantedAt`. */
+  | { readonly type: "endGuest"; readonly lease: bigint; readonly grantedAt: number };
+
 /** The progress of re-encrypting all values with the sealing key. */
 export interface Reencryption {
   /** The log entry that began it. Later entries store no value with another key. */
@@ -279,6 +336,11 @@ export interface IdempotencyMark {
   readonly id: Uint8Array;
   /** 16 bytes that only the same request has. Opaque here. */
   readonly fingerprint: Uint8Array;
+  /**
+   * A key of the request (see `toBound`), with which its record moves between shards. `LAST`: it
+   * never moves. Absent: the key is unknown, so every move copies the record.
+   */
+  readonly key?: string;
 }
 
 /** The stored result of a write with an idempotency key. */
@@ -310,6 +372,7 @@ export type RetryableCommand = Extract<
  */
 export type Command =
   | ImportCommand
+  | { readonly type: "shard"; readonly step: ShardStep }
   | (PutOperation & { readonly condition: Condition })
   | (DeleteOperation & { readonly condition: Condition })
   /** Deletes [start, end); an empty end means to the last key. Rejected whole above its limits. */
@@ -473,6 +536,8 @@ export type CommandFailure =
   | "IMPORT_IN_PROGRESS"
   | "IMPORT_CONFLICT"
   | "IMPORT_INVALID"
+  /** This shard doesn't own the keys, or has frozen them. The router retries. */
+  | "WRONG_SHARD"
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";
 

@@ -60,6 +60,9 @@ export function freeBytesFor(command: Command, reserve: number): number {
       return allPuts(command).length > 0 ? reserve : reserve / DELETE_DIVISOR;
     case "import":
       return command.step.type === "finish" ? 0 : reserve;
+    case "shard":
+      if (command.step.type === "copy") return reserve;
+      return ["purge", "endGuest"].includes(command.step.type) ? reserve / DELETE_DIVISOR : 0;
     case "idempotent":
       return freeBytesFor(command.command, reserve);
     case "delete":
@@ -175,6 +178,13 @@ export class DiskMonitor {
     const { freeBytes, sizeBytes } = this.#space;
     const reserve = reserveBytes(this.#options.freeBytesMin, sizeBytes);
     return freeBytes < ALLOWANCE_RESERVES * reserve ? allowanceOf(reserve) : null;
+  }
+
+  /** Free bytes above the level at which allowances apply. Unlimited before the first check. */
+  spareBytes(): number {
+    if (this.#space === null) return Number.MAX_SAFE_INTEGER;
+    const { freeBytes, sizeBytes } = this.#space;
+    return freeBytes - ALLOWANCE_RESERVES * reserveBytes(this.#options.freeBytesMin, sizeBytes);
   }
 
   /** null until the file system has responded for the first time. */

@@ -3,11 +3,12 @@
  * serving, draining and closed. It owns the replica, the storage and the transport, and closes
  * them in the order of their dependencies.
  */
+
 import { statfsSync } from "node:fs";
 import type { Alarm } from "@kvcluster/protocol";
 import type { Logger } from "pino";
 import type { Config } from "../config/index.ts";
-import type { Command } from "../kv/index.ts";
+import { type Command, isSharded, toBound } from "../kv/index.ts";
 import type { Incarnation } from "../raft/index.ts";
 import {
   type AppliedListeners,
@@ -30,7 +31,8 @@ import {
 } from "../replica/index.ts";
 import { listenAddress } from "../server/listen-address.ts";
 import { replicaOptions } from "../server/replica-settings.ts";
-import type { PeerQueries } from "../service/index.ts";
+import type { PeerQueries, ShardAccess } from "../service/index.ts";
+import { type QuotaUsage, Shards, type ShardsSetup } from "../shards/index.ts";
 import {
   type DataDir,
   type OpenedStorage,
@@ -107,18 +109,32 @@ export class NodeUsage implements UsageMeter {
   #prefixes: readonly Uint8Array[] = [];
   /** Of the storage that is open. */
   #meter: UsageMeter | null = null;
+  #shards: Shards | null = null;
 
   countUsage(prefixes: readonly Uint8Array[]): void {
     this.#prefixes = prefixes;
     this.#meter?.countUsage(prefixes);
+    this.#shards?.forgetUsage();
   }
 
   get usage(): readonly PrefixUsage[] {
-    return this.#meter?.usage ?? [];
+    return (this.#shards ?? this.#meter)?.usage ?? [];
+  }
+
+  /** Without that of other shards. */
+  local(): readonly QuotaUsage[] {
+    const usage = this.#meter?.usage ?? [];
+    return this.#prefixes.map((prefix, at) => ({
+      prefix: toBound(prefix),
+      keys: 0,
+      bytes: 0,
+      ...usage[at],
+    }));
   }
 
   /** Called once the storage is open. */
-  attach(meter: UsageMeter): void {
+  attach(meter: UsageMeter, shards: Shards | null): void {
+    this.#shards = shards;
     this.#meter = meter;
     if (this.#prefixes.length > 0) meter.countUsage(this.#prefixes);
   }
@@ -150,6 +166,7 @@ interface Running {
   readonly stopSampling: () => void;
   readonly opened: OpenedStorage;
   readonly transport: TcpTransport;
+  readonly shards: Shards | null;
 }
 
 function sizeOfVolume(path: string): number {
@@ -177,6 +194,17 @@ export class KvNode implements NodeService {
       this.#onQuery = handler;
     },
   };
+  readonly shards: ShardAccess = {
+    current: () => this.#running?.shards ?? null,
+    serve: (port) => {
+      this.#localPort = port;
+    },
+  };
+  #localPort: ShardsSetup["port"] = () => {
+    throw new ReplicaError("STARTING", "this node serves no routed calls");
+  };
+  /** Set while `sharding.shard` contradicts the data. The node then only replicates. */
+  #shardMismatch: string | null = null;
   #onQuery: QueryHandler = () => Promise.reject(new Error("this node serves no queries"));
   readonly #setup: KvNodeSetup;
   readonly #allowances: DiskAllowances;
@@ -217,6 +245,7 @@ export class KvNode implements NodeService {
     const { corrupt, removed } = this.#running.replica.memberState;
     if (corrupt) return "corrupt";
     if (removed) return "removed";
+    if (this.#shardMismatch !== null) return "starting";
     return isDraining ? "draining" : "serving";
   }
 
@@ -239,7 +268,7 @@ export class KvNode implements NodeService {
   }
 
   dataError(): string | null {
-    return this.#halted?.reason ?? null;
+    return this.#halted?.reason ?? this.#shardMismatch;
   }
 
   alarms(): readonly Alarm[] {
@@ -299,6 +328,7 @@ export class KvNode implements NodeService {
   /** Shuts down in order and rejects pending requests. The state is durable afterwards. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    await this.#running?.shards?.leave(this.#setup.config.raft.electionTimeoutMs);
     await this.#end();
     this.#setup.directory.close();
   }
@@ -309,6 +339,7 @@ export class KvNode implements NodeService {
     if (running === null) return;
     running.monitor.close();
     running.stopSampling();
+    running.shards?.stop();
     running.replica.stop();
     await running.transport.close();
     await running.opened.close();
@@ -385,9 +416,16 @@ export class KvNode implements NodeService {
       await transport.close();
       throw error;
     });
-    this.#setup.usage.attach(opened.meter);
     const monitor = this.#createMonitor();
-    const replica = new Replica({
+    const parts = {
+      clusterId: identity.clusterId,
+      network: transport.shards,
+      driver: () => replica,
+    };
+    const shards = this.#createShards(parts, monitor);
+    this.#setup.usage.attach(opened.meter, shards);
+    const replica: Replica = new Replica({
+      ...(shards && { otherShards: shards }),
       options,
       recovered: opened.recovered,
       storage: opened.storage,
@@ -395,6 +433,8 @@ export class KvNode implements NodeService {
       runtime,
       observer: {
         onApplied: (revision) => {
+          this.#checkShard(replica);
+          shards?.onApplied();
           for (const listener of this.applied) listener(revision);
         },
         onConfiguration: ({ members }) => log.info({ members }, "configuration changed"),
@@ -408,11 +448,42 @@ export class KvNode implements NodeService {
       takesValues: () => !monitor.isLow,
     });
     replica.start();
+    this.#checkShard(replica);
+    shards?.start();
     log.info({ ...identity, ...opened.recovered.summary }, "recovered");
     const failures = new WriteFailures();
     const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
     const guarded = new GuardedReplica(replica, monitor);
-    return { replica, guarded, monitor, failures, stopSampling, opened, transport };
+    return { replica, guarded, monitor, failures, stopSampling, opened, transport, shards };
+  }
+
+  #createShards(
+    parts: Pick<ShardsSetup, "clusterId" | "network" | "driver">,
+    monitor: DiskMonitor,
+  ): Shards | null {
+    const { config, runtime, log, keys, usage } = this.#setup;
+    if (config.sharding.shard < 0) return null;
+    return new Shards({
+      ...parts,
+      ...config.sharding,
+      electionTimeoutMs: config.raft.electionTimeoutMs,
+      runtime,
+      log,
+      keys,
+      port: (writer) => this.#localPort(writer),
+      usage: () => usage.local(),
+      freeBytes: () => monitor.spareBytes(),
+    });
+  }
+
+  #checkShard({ settings: { sharding } }: Replica): void {
+    const { config, log } = this.#setup;
+    const isWrong = isSharded(sharding) && sharding?.shard !== config.sharding.shard;
+    const problem = isWrong
+      ? `this node's data needs the setting sharding.shard=${sharding?.shard}`
+      : null;
+    if (problem !== null && problem !== this.#shardMismatch) log.error(problem);
+    this.#shardMismatch = problem;
   }
 
   #createTransport({ clusterId, nodeId, incarnation }: Identity): TcpTransport {

@@ -3,13 +3,15 @@
  * the data that it describes. A row that can't be decoded is corruption.
  *
  *   "s"       version (1), applied index, applied term, revision, compact revision, retained
- *             revision, removed revision, keys, batches, lease clock (u64 each), hash u32
+ *             revision, removed revision, keys, batches, lease clock (u64 each), hash u32;
+ *             then the sharding index u64, unless it is 0
  *   "n"       batches, counted by the engine: 64 bits, little-endian
  *   "c"       version (1), configuration index u64, configuration as in its log entry
  *   "e"       sizes of the history segments (history/segments.ts)
  *   "f"       cluster settings (kv/cluster-settings.ts), absent before their first change; then
  *             the re-encryption (kv/reencryption.ts), if one has started; then 0xff and the
- *             import (kv/codec/import.ts), if there was one
+ *             import (kv/codec/import.ts), if there was one; then 0xfe and the shard's state
+ *             (kv/codec/shard.ts), if there is one
  *   "t"       version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
  *             record and of the next one (u64 each); absent before the first one
  *   "h" slot  version (1), index u64, hash u32
@@ -21,6 +23,7 @@ import {
   readClusterSettings,
   readImportState,
   readReencryption,
+  shardStateFormat,
   TAG_META,
   toRevision,
   writeClusterSettings,
@@ -92,6 +95,8 @@ export interface StateStats {
   /** Time that leaders have counted for idle leases, in ms (replica/leases/lessor.ts). */
   leaseClockMs: number;
   hash: number;
+  /** The entry that last changed the shard's state, so that readers can cache it. 0: none. */
+  shardingIndex: number;
 }
 
 export function blankStats(): StateStats {
@@ -106,11 +111,12 @@ export function blankStats(): StateStats {
     batches: 0,
     leaseClockMs: 0,
     hash: 0,
+    shardingIndex: 0,
   };
 }
 
 export function encodeStats(stats: StateStats): Uint8Array {
-  return new ByteWriter(88, "pooled")
+  const writer = new ByteWriter(88, "pooled")
     .u8(FORMAT_VERSION)
     .u64(stats.appliedIndex)
     .u64(stats.appliedTerm)
@@ -121,8 +127,9 @@ export function encodeStats(stats: StateStats): Uint8Array {
     .u64(stats.keys)
     .u64(stats.batches)
     .u64(stats.leaseClockMs)
-    .u32(stats.hash)
-    .finish();
+    .u32(stats.hash);
+  if (stats.shardingIndex > 0) writer.u64(stats.shardingIndex);
+  return writer.finish();
 }
 
 /** @throws DecodeError if the stats are malformed or inconsistent */
@@ -139,6 +146,7 @@ export function decodeStats(bytes: Uint8Array): StateStats {
     batches: reader.u64(),
     leaseClockMs: reader.u64(),
     hash: reader.u32(),
+    shardingIndex: reader.remaining > 0 ? reader.u64() : 0,
   };
   reader.end();
   const { removedRevision: removed, retainedRevision: retained, compactRevision, revision } = stats;
@@ -178,14 +186,16 @@ export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
   return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
 }
 
-/** Differs from the first byte of a re-encryption. */
+/** Both are above the first byte of a re-encryption. */
 const IMPORT_MARK = 0xff;
+const SHARDING_MARK = 0xfe;
 
 export function encodeSettings(settings: ClusterSettings): Uint8Array {
   const writer = new ByteWriter();
   writeClusterSettings(writer, settings);
   if (settings.reencryption !== undefined) writeReencryption(writer, settings.reencryption);
   if (settings.import !== undefined) writeImportState(writer.u8(IMPORT_MARK), settings.import);
+  if (settings.sharding) shardStateFormat.write(writer.u8(SHARDING_MARK), settings.sharding);
   return writer.finish();
 }
 
@@ -193,12 +203,16 @@ export function encodeSettings(settings: ClusterSettings): Uint8Array {
 export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   const reader = new ByteReader(bytes);
   let settings = readClusterSettings(reader);
-  if (reader.remaining > 0 && bytes[reader.offset] !== IMPORT_MARK) {
+  if ((bytes[reader.offset] ?? SHARDING_MARK) < SHARDING_MARK) {
     settings = { ...settings, reencryption: readReencryption(reader) };
   }
   if (bytes[reader.offset] === IMPORT_MARK) {
     reader.u8();
     settings = { ...settings, import: readImportState(reader) };
+  }
+  if (bytes[reader.offset] === SHARDING_MARK) {
+    reader.u8();
+    settings = { ...settings, sharding: shardStateFormat.read(reader) };
   }
   reader.end();
   return settings;

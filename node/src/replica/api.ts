@@ -56,7 +56,14 @@ export type ReplicaErrorCode =
   /** Bootstrap or join on a node that already has an identity. */
   | "ALREADY_BOOTSTRAPPED"
   /** The join request admits another node, or an earlier incarnation of this one. */
-  | "STALE_ADMISSION";
+  | "STALE_ADMISSION"
+  /** A shard that the request needs has no leader or can't be reached; nothing was proposed. */
+  | "SHARD_UNAVAILABLE"
+  /** An atomic request touches several partitions; nothing was proposed. */
+  | "CROSS_PARTITION"
+  /** A request to configure shards or to move a range is invalid, or not possible now. */
+  | "SHARDING_INVALID"
+  | "SHARDING_CONFLICT";
 
 /** An expected failure of a request. Only OUTCOME_UNKNOWN means that a write may take effect. */
 export class ReplicaError extends Error {

@@ -2,7 +2,7 @@
  * What a node does on its own at each tick: trims the log, has the leader check the replicas for
  * corruption and compact the history, and takes leadership away from a disk that stalls.
  */
-import { type Command, toRevision } from "../kv/index.ts";
+import { type Command, revisionStride, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckPorts } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
@@ -179,9 +179,9 @@ export class Housekeeping {
   }
 
   #compactHistory(nowMs: number): void {
-    const { revision, compactRevision } = this.#ports.state();
+    const { revision, compactRevision, settings } = this.#ports.state();
     const { historyKeptRevisions } = this.#limits;
-    const target = revision - historyKeptRevisions;
+    const target = revision - historyKeptRevisions * revisionStride(settings);
     if (historyKeptRevisions === 0 || target <= compactRevision) return;
     const command: Command = { type: "compact", revision: toRevision(target) };
     this.#historyCheck.begin(nowMs, this.#ports.propose(command));

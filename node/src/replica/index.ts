@@ -14,6 +14,16 @@ export type {
   ReplicaStatus,
 } from "./api.ts";
 export { ReplicaError } from "./api.ts";
+export { announcementOf } from "./cluster-settings/agreement.ts";
+export type {
+  Consistency,
+  CurrentRecord,
+  CurrentRecords,
+  ReplicaPort,
+  ReplicaSummary,
+  StaleLimit,
+  StateAge,
+} from "./data-port.ts";
 export type { ReplicaOptions } from "./options.ts";
 export type {
   AdminOutcome,
@@ -30,6 +40,8 @@ export type {
   IncomingSnapshot,
   LeaseChange,
   LeaseQuery,
+  MemberAnnouncement,
+  OtherShards,
   PeerMessage,
   PendingChange,
   PrefixUsage,
@@ -54,10 +66,13 @@ export type {
   GetResult,
   HistoryWindow,
   KeyGrouping,
+  KeySize,
   KeyValue,
   LeaseRow,
   ReadFailure,
+  RecordPage,
   ScanRequest,
   ScanResult,
+  ShardPosition,
   StateReader,
 } from "./state-reader.ts";

@@ -429,4 +429,22 @@ export interface ReplicaSetup {
   readonly takesExpiry: () => boolean;
   /** False while the disk has no space for new values. */
   readonly takesValues: () => boolean;
+  /** Absent on a node without the setting `sharding.shard`. */
+  readonly otherShards?: OtherShards;
+}
+
+/** What a member has announced. undefined: it can't be reached. */
+export interface MemberAnnouncement {
+  readonly name: string;
+  readonly announcement: Announcement | undefined;
+}
+
+/** What a replica must know about the rest of a sharded store. */
+export interface OtherShards {
+  /** Their members. Any node decrypts any shard's values, so all must agree on the keys. */
+  members(): readonly MemberAnnouncement[];
+  /** Whether they may have values that this node's older keys encrypt. */
+  needOlderKeys(): boolean;
+  /** Asks shard 0 how long a lease has left, in ms. It's 0 only if the end is committed. */
+  remainingMs(lease: bigint): Promise<number>;
 }

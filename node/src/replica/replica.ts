@@ -194,6 +194,10 @@ export class Replica implements ReplicaService {
     this.#housekeeping.touchHistory(revision);
   }
 
+  get settings(): StateSummary["settings"] {
+    return this.#applier.summary.settings;
+  }
+
   isImporting(): boolean {
     return this.#applier.summary.settings.import?.isActive === true;
   }
@@ -314,6 +318,7 @@ export class Replica implements ReplicaService {
   #createAgreement(): SettingsAgreement {
     const { keys, options, transport, observer } = this.#setup;
     return new SettingsAgreement({
+      otherShards: this.#setup.otherShards,
       keys,
       intervalMs: options.healthCheckMs,
       status: () => this.#loop.status,

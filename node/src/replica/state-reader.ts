@@ -5,8 +5,10 @@
 import type {
   EventPosition,
   IdempotencyRecord,
+  KeyRange,
   KvRecord,
   Revision,
+  ShardState,
   StoredEvent,
   StoredLease,
 } from "../kv/index.ts";
@@ -99,6 +101,35 @@ export interface StateReader {
   leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[];
   /** The idempotency record with this number. Synchronous. */
   idempotencyRecord(number: number): IdempotencyRecord | undefined;
+  /** About `max` idempotency records from a number on. Synchronous. */
+  idempotencyRecords(from: number, max: number): RecordPage;
+  /** The first `max` keys of a range, without reading their large values. Synchronous. */
+  sizes(range: KeyRange, max: number): readonly KeySize[];
+  /** Unlike the driver's summary, this is never older than an earlier read. Synchronous. */
+  position(): ShardPosition;
+}
+
+export interface RecordPage {
+  readonly records: readonly IdempotencyRecord[];
+  /** The number after that of the last record. */
+  readonly next: number;
+  readonly more: boolean;
+}
+
+export interface KeySize {
+  readonly key: Uint8Array;
+  /** Of the key and its encrypted value. */
+  readonly bytes: number;
+}
+
+/** How far a replica has applied its log, and what its shard owned at that point. */
+export interface ShardPosition {
+  readonly index: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** The entry that made `state`; 0 if there is none. */
+  readonly stateIndex: number;
+  readonly state: ShardState | null;
 }
 
 export type EventsResult =

@@ -27,7 +27,13 @@ import {
 } from "../metrics/index.ts";
 import { addon } from "../native/index.ts";
 import type { NodeService, Runtime } from "../replica/index.ts";
-import { type OwnHistory, type PeerQueries, type Sealer, Service } from "../service/index.ts";
+import {
+  type OwnHistory,
+  type PeerQueries,
+  type Sealer,
+  Service,
+  type ShardAccess,
+} from "../service/index.ts";
 import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
@@ -119,6 +125,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     history,
     usage,
     peers: node.peers,
+    shards: node.shards,
   });
   auth.followQuotas((quotas) => service.quotas.follow(quotas));
   const made = createMetrics({
@@ -259,11 +266,12 @@ interface Served {
   readonly history: OwnHistory;
   readonly usage?: NodeUsage;
   readonly peers?: PeerQueries;
+  readonly shards?: ShardAccess;
 }
 
 function makeService(
   { config, log }: NodeProcessSetup,
-  { node, auth, audit, sealer, history, usage, peers }: Served,
+  { node, auth, audit, sealer, history, usage, peers, shards }: Served,
 ): Service {
   return new Service({
     node,
@@ -276,6 +284,7 @@ function makeService(
     version,
     native: (["cipher", "storage"] as const).filter((part) => addon[part] !== null),
     peers,
+    shards,
     ...(usage === undefined ? {} : { usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });

@@ -5,10 +5,10 @@
 import { isUtf8 } from "node:buffer";
 import type { AuditInUse } from "@kvcluster/protocol";
 import { allOperations, type Command, type CommandResult, type Transaction } from "../kv/index.ts";
+import type { ReplicaPort } from "../replica/index.ts";
 import type { AdminPort, ReplicaAdmin } from "./admin/port.ts";
 import { ApiError, codeOf } from "./api-error.ts";
 import type { Identity, KeyRange, Permission } from "./authorization.ts";
-import type { ReplicaPort } from "./replica/port.ts";
 
 /** The connection that a request came from: a socket. */
 export interface Peer {

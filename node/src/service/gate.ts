@@ -3,6 +3,7 @@
  * permissions that it needs. The gate checks them, and returns a port that records the caller's
  * changes in the audit log: a `ReplicaPort` for data, or an `AdminPort` for this node.
  */
+
 import type {
   AccessResponse,
   AccessRules,
@@ -11,7 +12,8 @@ import type {
   Verb,
 } from "@kvcluster/protocol";
 import type { Member } from "../raft/index.ts";
-import type { NodeService, ReplicaService } from "../replica/index.ts";
+import type { ClientIdentity, NodeService, ReplicaPort, ReplicaService } from "../replica/index.ts";
+import type { RoutedRequest, Shards } from "../shards/index.ts";
 import { identityOf } from "./admin/membership.ts";
 import { type AdminPort, type ReplicaAdmin, requireServing } from "./admin/port.ts";
 import { ApiError } from "./api-error.ts";
@@ -38,7 +40,6 @@ import { rejectionOf } from "./kv/writes.ts";
 import type { Clients } from "./limits/clients.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
-import type { ReplicaPort } from "./replica/port.ts";
 
 /** What identifies the attempts of one request. */
 export interface IdempotentRequest {
@@ -89,6 +90,14 @@ export interface Position {
   readonly stateBytes: number;
 }
 
+/** Sharding on this node. The service exists before it does. */
+export interface ShardAccess {
+  /** null without the setting `sharding.shard`, and while the node has no replica. */
+  current(): Shards | null;
+  /** Provides the local replica for routed calls, which their own gate has authorized. */
+  serve(port: (writer: ClientIdentity | null) => ReplicaPort): void;
+}
+
 /** The dependencies of the gate. */
 export interface GatePorts {
   readonly authorizer: Authorizer;
@@ -96,6 +105,7 @@ export interface GatePorts {
   readonly audit: Audit | null;
   readonly tasks: TaskQueue;
   readonly clients: Clients;
+  readonly shards?: ShardAccess | undefined;
 }
 
 /** Authenticates and authorizes requests. Rejections are recorded in the audit log. */
@@ -105,13 +115,16 @@ export class Gate {
   readonly #audit: Audit | null;
   readonly #tasks: TaskQueue;
   readonly #clients: Clients;
+  readonly #shards: ShardAccess | undefined;
   /**
    * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
    */
   #reading: LocalReplica | null = null;
   #writing: LocalReplica | null = null;
 
-  constructor(node: NodeService, { authorizer, audit, tasks, clients }: GatePorts) {
+  constructor(node: NodeService, { authorizer, audit, tasks, clients, shards }: GatePorts) {
+    this.#shards = shards;
+    shards?.serve((writer) => this.#localWriter(writer));
     this.#clients = clients;
     this.#tasks = tasks;
     this.#node = node;
@@ -238,7 +251,7 @@ export class Gate {
     const replica = this.#driver(null);
     const { raft, state } = replica.status();
     return {
-      clusterId: identityOf(this.#node).clusterId,
+      clusterId: this.storeId ?? identityOf(this.#node).clusterId,
       memberId: raft.id,
       leaderId: raft.leader ?? 0,
       term: raft.term,
@@ -256,7 +269,7 @@ export class Gate {
    */
   async newestPositionFor(caller: Caller): Promise<Position> {
     this.positionFor(caller);
-    await this.#readPort().readBarrier(caller.deadlineMs);
+    await this.#localReader().readBarrier(caller.deadlineMs);
     return this.positionFor(caller);
   }
 
@@ -266,7 +279,7 @@ export class Gate {
    */
   authorizeNoKeys({ identity }: Caller): ReplicaPort {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    return this.#readPort();
+    return this.#localReader();
   }
 
   /**
@@ -285,6 +298,27 @@ export class Gate {
   nodeForAdmin(caller: Caller): AdminPort {
     this.#check(caller, ADMIN_PERMISSIONS);
     return this.#audited(caller);
+  }
+
+  /** The ID that clients see: in a sharded store, that of shard 0. null on a blank node. */
+  get storeId(): string | null {
+    return (
+      (this.#shards?.current()?.topology.shards[0] ?? this.#node.identity())?.clusterId ?? null
+    );
+  }
+
+  /** Whether keys can be on other shards. */
+  get isSharded(): boolean {
+    return this.#shards?.current()?.topology.isSharded === true;
+  }
+
+  /**
+   * Returns sharding for an administrator, or null if this node isn't set up for it.
+   * @throws ApiError FORBIDDEN, or as `requireServing`
+   */
+  shardsForAdmin(caller: Caller): Shards | null {
+    this.replicaForAdmin(caller);
+    return this.#shards?.current() ?? null;
   }
 
   /** The node, for another member. The peer transport has authenticated it. */
@@ -317,23 +351,29 @@ export class Gate {
    * write when it's proposed. If the request only reads, the port rejects proposals.
    *
    * @param permissions at least one
+   * @param reads `atomicRead` if even a request without writes must stay in one partition
+   * @throws ReplicaError CROSS_PARTITION
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN, OVERLOADED (the audit log is full), or as
    * `requireServing`
    */
-  authorize(caller: Caller, permissions: readonly Permission[]): ReplicaPort {
+  authorize(
+    caller: Caller,
+    permissions: readonly Permission[],
+    reads: "read" | "atomicRead" = "read",
+  ): ReplicaPort {
     this.#check(caller, permissions);
     const replica = permissions.every(isRead)
-      ? this.#readPort()
-      : this.#writePort(caller, permissions.some(isWrite));
+      ? (this.#routed(permissions, reads, null) ?? this.#localReader())
+      : this.#writePort(caller, permissions, permissions.some(isWrite));
     // The data is incomplete. Administrators may read it, to verify it.
     if (this.#driver(null).isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
       throw rejectionOf("IMPORT_IN_PROGRESS", 0);
     }
     if (this.#audit === null) return replica;
-    const reads = permissions.filter(isRead);
-    if (readsRecorded(this.#audit, reads)) {
+    const read = permissions.filter(isRead);
+    if (readsRecorded(this.#audit, read)) {
       this.#audit.admit();
-      const about = describePermissions(reads);
+      const about = describePermissions(read);
       this.#audit.record(actorOf(caller), { action: "read", about, outcome: "OK" });
     }
     return replica;
@@ -346,7 +386,7 @@ export class Gate {
    */
   reauthorize(caller: Caller, permissions: readonly Permission[]): ReplicaPort {
     this.#check(caller, permissions);
-    return this.#readPort();
+    return this.#routed(permissions, "read", null) ?? this.#localReader();
   }
 
   /**
@@ -356,7 +396,7 @@ export class Gate {
    */
   authorizeLeases(caller: Caller): ReplicaPort {
     this.authorizeVerb(caller, "write");
-    return this.#writePort(caller, true);
+    return this.#writePort(caller, [], true);
   }
 
   /**
@@ -365,7 +405,7 @@ export class Gate {
    */
   authorizeLeaseReads({ identity }: Caller): ReplicaPort {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    return this.#readPort();
+    return this.#routed([], "read", null) ?? this.#localReader();
   }
 
   /** Records that a caller may not use a lease, and returns the error. It names no key. */
@@ -398,7 +438,24 @@ export class Gate {
     }
   }
 
-  #readPort(): ReplicaPort {
+  /** null if this node doesn't route. */
+  #routed(
+    permissions: readonly Permission[],
+    access: RoutedRequest["access"],
+    writer: Identity | null,
+  ): ReplicaPort | null {
+    const shards = this.#shards?.current() ?? null;
+    if (shards === null) return null;
+    requireServing(this.#node, shards);
+    const ranges = permissions.length === 1 ? permissions[0]?.ranges : undefined;
+    return shards.port({
+      ranges: ranges ?? permissions.flatMap((one) => one.ranges),
+      access,
+      writer,
+    });
+  }
+
+  #localReader(): ReplicaPort {
     const driver = this.#driver(null);
     if (this.#reading?.driver !== driver) {
       this.#reading = new LocalReplica(driver, this.#tasks, "read");
@@ -407,18 +464,21 @@ export class Gate {
   }
 
   /** @param isCharged the writes count against the caller's allowance while the disk is filling */
-  #writePort(caller: Caller, isCharged: boolean): ReplicaPort {
-    const driver = this.#driver(isCharged ? caller.identity : null);
+  #writePort(caller: Caller, permissions: readonly Permission[], isCharged: boolean): ReplicaPort {
+    const writer = isCharged ? caller.identity : null;
+    const port = this.#routed(permissions, "write", writer) ?? this.#localWriter(writer);
+    return this.#audit === null ? port : new AuditedReplica(port, this.#audit, actorOf(caller));
+  }
+
+  #localWriter(writer: ClientIdentity | null): ReplicaPort {
+    const driver = this.#driver(writer);
     if (this.#writing?.driver !== driver) {
       this.#writing = new LocalReplica(driver, this.#tasks, "write");
     }
-    const audit = this.#audit;
-    return audit === null
-      ? this.#writing
-      : new AuditedReplica(this.#writing, audit, actorOf(caller));
+    return this.#writing;
   }
 
-  #driver(writer: Identity | null): ReplicaService {
+  #driver(writer: ClientIdentity | null): ReplicaService {
     return requireServing(this.#node, this.#node.replica(writer));
   }
 

@@ -4,6 +4,7 @@
  * admin/port.ts for this node. kv/, lease/, watch/ and admin/ implement the calls.
  */
 
+export type { Consistency, StaleLimit, StateAge } from "../replica/index.ts";
 export { type Backup, encodeBackup } from "./admin/backup.ts";
 export type { OwnHistory } from "./admin/cluster.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
@@ -19,7 +20,7 @@ export type {
   Permission,
   RulesFilter,
 } from "./authorization.ts";
-export type { Caller, Position } from "./gate.ts";
+export type { Caller, Position, ShardAccess } from "./gate.ts";
 export {
   type GetResult,
   keyToJson,
@@ -42,7 +43,6 @@ export { type ApiLog, LineLimit, limitErrorLines } from "./limits/logging-rate.t
 export { MemoryBudget, type MemoryClient, type MemoryUsage } from "./limits/memory-budget.ts";
 export { Scheduler, TaskQueue } from "./limits/scheduler.ts";
 export { Semaphore } from "./limits/semaphore.ts";
-export type { Consistency, StaleLimit, StateAge } from "./replica/port.ts";
 export type { Sealer } from "./sealer.ts";
 export { type PublicFacts, Service } from "./service.ts";
 export type { Change } from "./watch/changes.ts";

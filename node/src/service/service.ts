@@ -3,6 +3,7 @@
  * request, makes one of these calls and formats the result. It has access to neither the replica
  * nor the encryption keys, so it can't skip a check or store a value in plain text.
  */
+
 import type { SignInIssuer } from "@kvcluster/protocol";
 import type { Config } from "../config/index.ts";
 import type { NodePhase, NodeService, UsageMeter } from "../replica/index.ts";
@@ -13,9 +14,10 @@ import { Imports } from "./admin/import.ts";
 import { Maintenance } from "./admin/maintenance.ts";
 import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries.ts";
 import { type PortCertificates, Security } from "./admin/security.ts";
+import { Sharding } from "./admin/sharding.ts";
 import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
-import { Gate } from "./gate.ts";
+import { Gate, type ShardAccess } from "./gate.ts";
 import { IdempotentWriter } from "./kv/idempotency.ts";
 import { Keys } from "./kv/keys.ts";
 import { createCountCache } from "./kv/read-view.ts";
@@ -49,6 +51,8 @@ export interface ServicePorts {
   readonly usage?: UsageMeter;
   /** Left out: other members can't be queried. */
   readonly peers?: PeerQueries | undefined;
+  /** Left out: this node doesn't route. */
+  readonly shards?: ShardAccess | undefined;
   readonly certificates?: PortCertificates;
 }
 
@@ -85,6 +89,7 @@ export class Service {
     | "authorizeVerb"
     | "accessOf"
     | "accessRules"
+    | "isSharded"
     | "positionFor"
     | "newestPositionFor"
   >;
@@ -100,6 +105,7 @@ export class Service {
   readonly cluster: Cluster;
   readonly etcdMembers: EtcdMembers;
   readonly imports: Imports;
+  readonly sharding: Sharding;
   readonly maintenance: Maintenance;
   readonly security: Security;
   readonly health: Health;
@@ -112,7 +118,7 @@ export class Service {
   readonly watchBuffers: WatchBuffers;
 
   constructor(ports: ServicePorts) {
-    const { node, authorizer, sealer, config } = ports;
+    const { node, authorizer, sealer, config, shards } = ports;
     const { limits } = config;
     this.memory = new MemoryBudget(limits);
     this.watchBuffers = new WatchBuffers(this.memory);
@@ -121,11 +127,17 @@ export class Service {
     const nowMs = (): number => performance.now();
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
     const audit = ports.audit ?? null;
-    const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients });
+    const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients, shards });
     this.gate = gate;
     this.quotas = new Quotas(ports.usage ?? noUsage);
     const writer = new IdempotentWriter(sealer, tasks, this.quotas);
-    this.leases = new Leases(gate, { writer, limits, clients: this.clients, memory: this.memory });
+    this.leases = new Leases(gate, {
+      writer,
+      limits,
+      clients: this.clients,
+      memory: this.memory,
+      shards,
+    });
     const { memory, quotas } = this;
     const counts = createCountCache();
     const shared = { sealer, writer, tasks, limits, memory, counts, leases: this.leases };
@@ -135,6 +147,7 @@ export class Service {
     const { clients, freshness, keys, transactions } = this;
     this.watches = new Watches({
       applied: node.applied,
+      shards,
       gate,
       scheduler: this.scheduler,
       buffers: this.watchBuffers,
@@ -148,13 +161,14 @@ export class Service {
     const queries = new MemberQueries(gate, ports.peers ?? noPeers);
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
     this.etcdMembers = new EtcdMembers(gate, queries, config);
+    this.sharding = new Sharding(gate);
     this.imports = new Imports(gate, shared);
     this.maintenance = new Maintenance(gate, { ...ports, tasks });
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
     this.health = new Health(node);
     this.facts = {
       nodeName: node.name,
-      clusterId: () => node.identity()?.clusterId ?? null,
+      clusterId: () => gate.storeId,
       phase: () => node.phase(),
       issuers: issuersOf(config),
     };

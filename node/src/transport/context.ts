@@ -180,6 +180,7 @@ export class TransportContext {
       case "query":
       case "queryResponse":
       case "queryError":
+      case "shardCalls":
         throw new DecodeError(`frame ${type} on a connection for messages`);
       default:
         return readPeerMessage(type, body, { from: peer, to: this.options.self });

@@ -3,6 +3,7 @@
  * member, and a separate connection for each snapshot and query. Sending a message never blocks or
  * fails: a message that can't be sent is dropped and counted.
  */
+
 import type { Member, NodeId } from "../raft/index.ts";
 import type { PeerMessage, Transport, TransportHandlers } from "../replica/index.ts";
 import type { Connection } from "./connection/connection.ts";
@@ -14,12 +15,14 @@ import { TransportContext } from "./context.ts";
 import type { TransportOptions } from "./options.ts";
 import { PeerLink } from "./peer-link.ts";
 import { Queries } from "./queries.ts";
+import { ShardLinks } from "./shard-links.ts";
 import { SnapshotStreams } from "./snapshot/streams.ts";
 import type { PeerStats, TransportStats } from "./stats.ts";
 import { isUrgent, type UrgentLink } from "./urgent-link.ts";
 
 /** See the `Transport` port for the contract of its methods. Call `listen`, then `start`. */
 export class TcpTransport implements Transport {
+  readonly shards: ShardLinks;
   readonly #options: TransportOptions;
   readonly #context: TransportContext;
   readonly #listener: PeerListener;
@@ -38,6 +41,7 @@ export class TcpTransport implements Transport {
     this.#options = options;
     this.#context = new TransportContext(options);
     this.#snapshots = new SnapshotStreams(this.#context);
+    this.shards = new ShardLinks(this.#context);
     this.#queries = new Queries(this.#context);
     this.#inbound = new InboundConnections({
       context: this.#context,
@@ -138,6 +142,7 @@ export class TcpTransport implements Transport {
     for (const link of this.#links.values()) link.close("this node is shutting down");
     this.#snapshots.closeAll("this node is shutting down");
     this.#queries.close(null, "this node is shutting down");
+    this.shards.close();
     const listenerClosed = this.#listener.close();
     await this.#context.destroySockets();
     await listenerClosed;
@@ -215,6 +220,7 @@ export class TcpTransport implements Transport {
 
   #admit({ peer, incarnation, purpose, secured }: ProvedSocket): RejectionReason | null {
     if (this.#closed || this.#context.handlers === null) return "notReady";
+    if (purpose === "shard") return this.shards.admit();
     const member = this.#links.get(peer) ?? this.#leaving.get(peer)?.link;
     if (member !== undefined && member.incarnation !== incarnation) return "wrongIncarnation";
     if (member !== undefined && member.name !== secured.member) return "badCertificate";
@@ -246,6 +252,9 @@ export class TcpTransport implements Transport {
       case "query":
         this.#queries.adopt(proved);
         return;
+      case "shard":
+        this.shards.adopt(proved);
+        return;
       case "trial":
         proved.socket.destroySoon();
         return;
@@ -264,6 +273,7 @@ export class TcpTransport implements Transport {
     this.#inbound.beat(nowMs);
     this.#snapshots.beat(nowMs);
     this.#queries.beat(nowMs);
+    this.shards.beat(nowMs);
   }
 }
 

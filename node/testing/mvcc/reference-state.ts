@@ -28,7 +28,7 @@ import type {
   ScanResult,
 } from "../../src/replica/index.ts";
 import { ReferenceImport } from "./reference-import.ts";
-import { decideTransaction } from "./reference-transaction.ts";
+import { decideTransaction, reencrypted } from "./reference-transaction.ts";
 
 /** A record, or that there was none, from a revision on. */
 export interface Version {
@@ -116,6 +116,8 @@ export class ReferenceState {
   ): CommandResult {
     if (this.import.blocks(command)) return this.#failed("IMPORT_IN_PROGRESS");
     switch (command.type) {
+      case "shard":
+        throw new Error("this model has one shard");
       case "import": {
         const code = this.import.apply(command, entry.index, (puts) => this.#areSealed(puts));
         return code === null ? { type: "settings", revision: this.revision } : this.#failed(code);
@@ -255,7 +257,7 @@ export class ReferenceState {
         const last = versions?.pop();
         if (versions === undefined || last === undefined) continue;
         const isSame = last.record?.modRevision === modRevision;
-        const record = last.record && isSame ? { ...last.record, value } : last.record;
+        const record = last.record && isSame ? reencrypted(last.record, value) : last.record;
         versions.push({ ...last, record });
         if (record !== undefined) this.keys.set(keyText(key), record);
       }

@@ -25,9 +25,21 @@ function contains({ start, end }: KeySpan, key: string): boolean {
     : key >= textOf(start) && (end.length === 0 || key < textOf(end));
 }
 
+/** The length that each re-encrypted value had when it was put. That decided where it's stored. */
+const putLengths = new WeakMap<Uint8Array, number>();
+
+function putLength(value: Uint8Array): number {
+  return putLengths.get(value) ?? value.length;
+}
+
+export function reencrypted(record: KvRecord, value: Uint8Array): KvRecord {
+  putLengths.set(value, putLength(record.value));
+  return { ...record, value };
+}
+
 /** What a command is charged for deleting a key. */
 function deletionCost(key: string, { lease, value }: KvRecord): number {
-  const rows = 2 + (lease === 0n ? 0 : 1) + (value.length > ATTACHED_VALUE_BYTES_MAX ? 1 : 0);
+  const rows = 2 + (lease === 0n ? 0 : 1) + (putLength(value) > ATTACHED_VALUE_BYTES_MAX ? 1 : 0);
   return rows * (key.length + 24);
 }
 

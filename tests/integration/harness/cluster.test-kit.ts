@@ -49,6 +49,9 @@ export interface ClusterOptions {
   readonly network?: PeerNetwork;
   /** Starts from the backup of an empty store, so that its revisions have 16 digits. */
   readonly isRestored?: boolean;
+  /** The cluster whose secrets and CA this one shares. */
+  readonly shardOf?: TestCluster;
+  readonly namePrefix?: string;
 }
 
 /** Options of every cluster in this process, for a file that runs other files' tests. */
@@ -74,8 +77,8 @@ export class TestCluster {
     this.#options = { ...defaultOptions, ...options };
     this.directory = mkdtempSync(join(tmpdir(), "kvcluster-test-"));
     directories.add(this.directory);
-    this.secrets = makeSecrets(join(this.directory, "secrets"));
-    this.peers = new PeerCertificates(join(this.directory, "peers"));
+    this.secrets = options.shardOf?.secrets ?? makeSecrets(join(this.directory, "secrets"));
+    this.peers = options.shardOf?.peers ?? new PeerCertificates(join(this.directory, "peers"));
   }
 
   /** Nodes that run, bootstrapped and joined, all voters and ready. */
@@ -112,7 +115,9 @@ export class TestCluster {
   }
 
   /** A blank node's process, no member yet. */
-  async addProcess(name: string = `node-${this.nodes.length + 1}`): Promise<TestNode> {
+  async addProcess(
+    name: string = `${this.#options.namePrefix ?? ""}node-${this.nodes.length + 1}`,
+  ): Promise<TestNode> {
     const { program, environment, network } = this.#options;
     const dataDir = this.#options.dataDirs?.[name];
     const host = this.#options.hosts?.[name];

@@ -103,14 +103,16 @@ async function select(query: RangeQuery, consistency: Consistency, call: Call) {
   const isPast = consistency.revision !== null;
   // This node must know whether a past revision is compacted. Other reads catch up by themselves.
   const position =
-    isPast && consistency.stale === null
+    isPast && consistency.stale === null && !gate.isSharded
       ? await gate.newestPositionFor(caller)
       : gate.positionFor(caller);
   const selection = await keys.select(caller, query, consistency);
   // Clients watch from the header's revision on, so it's the one that was read. A read of a past
   // revision reports the store's.
-  const header = async (): Promise<ResponseHeader> =>
-    toHeader(isPast ? position : { ...position, revision: 0 }, await selection.revision());
+  const header = async (): Promise<ResponseHeader> => {
+    const read = await selection.revision();
+    return toHeader({ ...position, revision: isPast ? await selection.latestRevision() : 0 }, read);
+  };
   return { selection, header };
 }
 

@@ -17,7 +17,6 @@ import {
   type Change,
   type EventBatch,
   type EventSource,
-  type Position,
   type Watch,
   type WatchEncoder,
   type WatchStream,
@@ -146,8 +145,8 @@ class Encoder implements WatchEncoder<Event> {
   }
 
   sendCreated(): Promise<void> {
-    const { start, from } = this.#watch;
-    return this.owner.respond(this.id, start === null ? from - 1 : null, { created: true });
+    const { start, from, latest } = this.#watch;
+    return this.owner.respond(this.id, start === null ? from - 1 : latest, { created: true });
   }
 
   sendEvents({ events, revision, isPartial }: EventBatch<Event>): Promise<void> {
@@ -156,7 +155,7 @@ class Encoder implements WatchEncoder<Event> {
 
   sendProgress(revision: number): Promise<void> | undefined {
     // A watch may start at a future revision, which the others' headers would then report.
-    if (!this.#progressNotify || revision > this.owner.position().revision) return undefined;
+    if (!this.#progressNotify || revision > this.#watch.latest) return undefined;
     return this.owner.respond(this.id, revision, {});
   }
 
@@ -366,10 +365,6 @@ class WatchCall {
     }
   }
 
-  position(): Position {
-    return this.#call.service.gate.positionFor(callerOf(this.#call));
-  }
-
   /** @param revision for the header. null: this node's revision */
   respond(id: bigint, revision: number | null, fields: Partial<WatchResponse>): Promise<void> {
     return this.#send(this.#responseOf(id, revision, fields));
@@ -377,7 +372,7 @@ class WatchCall {
 
   /** The header's revision never decreases within a stream. */
   #responseOf(watchId: bigint, revision: number | null, fields: Partial<WatchResponse>) {
-    const position = this.position();
+    const position = this.#call.service.gate.positionFor(callerOf(this.#call));
     const reported = this.#stream.report(revision ?? position.revision);
     const header = toHeader({ ...position, revision: reported });
     return { ...emptyResponse, header, watchId, ...fields };

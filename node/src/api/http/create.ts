@@ -1,4 +1,5 @@
 /** Creates a node's HTTP server from its routes. */
+
 import type { Config } from "../../config/index.ts";
 import type { ApiLog, Service } from "../../service/index.ts";
 import type { CertificateSource } from "../../tls/index.ts";
@@ -13,6 +14,7 @@ import { kvRoutes } from "./routes/kv.ts";
 import { leaseRoutes } from "./routes/leases.ts";
 import { maintenanceRoutes } from "./routes/maintenance.ts";
 import { rangeRoutes } from "./routes/ranges.ts";
+import { shardRoutes } from "./routes/shards.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { watchRoutes } from "./routes/watch.ts";
 
@@ -35,6 +37,7 @@ export const apiRoutes: readonly Route[] = [
   ...watchRoutes,
   ...clusterRoutes,
   ...accessRoutes,
+  ...shardRoutes,
   ...maintenanceRoutes,
   ...healthRoutes,
   ...consoleRoutes,

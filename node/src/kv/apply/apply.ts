@@ -5,8 +5,12 @@
  * Every member must get the same result, so nothing in this directory may use a clock, randomness
  * or I/O. A command runs all of its checks before its first change: a rejected one changes nothing.
  */
+
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
-import { allComparisons, allOperations } from "../transaction-tree.ts";
+import { acceptsWrites, isSharded } from "../shard/fence.ts";
+import { keyInterval, LAST, toInterval } from "../shard/intervals.ts";
+import type { Interval } from "../shard/types.ts";
+import { allComparisons, allOperations, allPuts } from "../transaction-tree.ts";
 import type {
   Command,
   CommandFailure,
@@ -16,8 +20,9 @@ import type {
   Transaction,
 } from "../types.ts";
 import { applyImport, changesIn, isBlockedByImport } from "./import.ts";
-import { applyCheckpoint, applyGrant, applyLeaseEnd } from "./lease.ts";
+import { applyCheckpoint, applyGrant, applyLeaseEnd, hostGuest } from "./lease.ts";
 import { applyBatch, applyDelete, applyDeleteRange, applyPut } from "./put-delete.ts";
+import { applyShardStep } from "./shard.ts";
 import { type EffectSink, failed, type StateView } from "./state.ts";
 import { applyTransaction } from "./transaction.ts";
 
@@ -26,7 +31,21 @@ import { applyTransaction } from "./transaction.ts";
  */
 export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
   if (isBlockedByImport(view, command)) return failed(view, "IMPORT_IN_PROGRESS");
+  const { sharding } = view.settings;
+  if (sharding !== undefined && isSharded(sharding)) {
+    if (command.type === "import") return failed(view, "IMPORT_CONFLICT");
+    const isFenced = intervalsOf(command).some((one) => !acceptsWrites(sharding, one));
+    if (isFenced) return failed(view, "WRONG_SHARD");
+    if (sharding.shard > 0)
+      for (const { lease } of leasedPuts(command)) hostGuest(view, sink, lease);
+  }
+  return dispatch(view, sink, command);
+}
+
+function dispatch(view: StateView, sink: EffectSink, command: Command): CommandResult {
   switch (command.type) {
+    case "shard":
+      return applyShardStep(view, sink, command.step);
     case "import":
       return applyImport(view, sink, command);
     case "put":
@@ -72,7 +91,7 @@ function applyIdempotent(
 ): CommandResult {
   const record = view.recordOf(mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
-  const result = applyCommand(view, sink, command);
+  const result = dispatch(view, sink, command);
   // A rejection is stored too: the client knows that nothing happened, so a late duplicate must not
   // take effect. The exception is a failure that the proposer retries.
   if (result.type !== "failed" || !isRetriedByProposer(result.code)) sink.remember(mark, result);
@@ -112,6 +131,40 @@ function spansOf(transaction: Transaction): readonly KeySpan[] {
   return spans;
 }
 
+/** The keys that a shard must own to apply a client's command. */
+function intervalsOf(command: Command): readonly Interval[] {
+  switch (command.type) {
+    case "put":
+    case "delete":
+    case "batch":
+      return keysRead(command).map((start) => toInterval({ start, end: null }));
+    case "deleteRange":
+      return [toInterval(command)];
+    case "transaction":
+      return spansOf(command).map(toInterval);
+    case "idempotent": {
+      const { key = LAST } = command.mark;
+      return intervalsOf(command.command).concat(key === LAST ? [] : [keyInterval(key)]);
+    }
+    default:
+      return [];
+  }
+}
+
+/** The keys that a command may attach to leases. */
+export function leasedPuts(
+  command: Command,
+): readonly { readonly key: Uint8Array; readonly lease: bigint }[] {
+  if (command.type === "idempotent") return leasedPuts(command.command);
+  const single = command.type === "batch" ? command.operations : [command];
+  const found = [];
+  for (const one of command.type === "transaction" ? allPuts(command) : single) {
+    if (one.type === "put" && typeof one.lease === "bigint")
+      found.push({ key: one.key, lease: one.lease });
+  }
+  return found;
+}
+
 const NO_KEYS: readonly Uint8Array[] = [];
 
 /** The single keys that a command reads, which the caller can prefetch. */
@@ -132,6 +185,8 @@ export function keysRead(command: Command): readonly Uint8Array[] {
       return command.values.map(({ key }) => key);
     case "import":
       return changesIn(command.step).map(({ key }) => key);
+    case "shard":
+      return command.step.type === "copy" ? command.step.batch.changes.map(({ key }) => key) : [];
     case "deleteRange":
     case "grantLease":
     case "revokeLease":
@@ -152,6 +207,7 @@ export function readsRange(command: Command): boolean {
   return (
     (command.type === "idempotent" && readsRange(command.command)) ||
     (command.type === "import" && command.step.type === "load") ||
+    (command.type === "shard" && ["copy", "purge", "endGuest"].includes(command.step.type)) ||
     command.type === "deleteRange" ||
     command.type === "revokeLease" ||
     command.type === "expireLease" ||

@@ -3,13 +3,18 @@
  * Ending a lease deletes all of its keys in one revision, as in etcd, so a lease must never have
  * more keys than one command can delete.
  */
+import { isHeldByMove } from "../shard/fence.ts";
+import { hull, LAST, toBound } from "../shard/intervals.ts";
 import type {
   Command,
   CommandFailure,
   CommandResult,
+  Lease,
+  LeaseEnd,
   LeaseRef,
   PutOperation,
   RecordMetadata,
+  ShardStep,
   StoredLease,
 } from "../types.ts";
 import { NO_LEASE } from "../types.ts";
@@ -74,8 +79,8 @@ export function applyCheckpoint(
   const exists = ({ lease, grantedAt }: LeaseRef): boolean =>
     view.lease(lease)?.grantedAt === grantedAt;
   sink.advanceLeaseClock(clockMs);
-  for (const { lease } of idle.filter(exists)) sink.markLease(lease, clockMs);
-  for (const { lease } of renewed.filter(exists)) sink.markLease(lease, null);
+  for (const { lease } of idle.filter(exists)) sink.markLease(lease, { idleSinceMs: clockMs });
+  for (const { lease } of renewed.filter(exists)) sink.markLease(lease, { idleSinceMs: null });
   return result;
 }
 
@@ -110,19 +115,79 @@ export function applyLeaseEnd(
 ): CommandResult {
   const { lease } = command;
   const stored = view.lease(lease);
-  if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
+  if (stored === undefined || isGuest(stored)) return failed(view, "LEASE_NOT_FOUND");
   if (!isDue(command, stored, view.term)) {
     return { type: "deleted", revision: view.revision, count: 0 };
   }
   if (command.type === "revokeLease" && hasKeyOutside(view, command)) {
     return failed(view, "CONDITION_FAILED");
   }
+  const why = command.type === "expireLease" ? "expired" : "revoked";
+  return endLease(view, sink, { lease, why });
+}
+
+/** If a move holds some of the keys, the lease becomes a guest, whose timer tries again. */
+function endLease(
+  view: StateView,
+  sink: EffectSink,
+  { lease, why }: { readonly lease: bigint; readonly why: LeaseEnd },
+): CommandResult {
+  const { sharding } = view.settings;
   const revision = nextRevision(view);
   let count = 0;
   for (const { key, record } of view.leased(lease)) {
+    if (sharding !== undefined && isHeldByMove(sharding, toBound(key))) continue;
     sink.delete(key, revision, record);
     count += 1;
   }
-  sink.endLease(lease, command.type === "expireLease" ? "expired" : "revoked");
+  if (sharding !== undefined && view.lease(lease)?.keyBytes !== 0) grantGuest(view, sink, lease);
+  else sink.endLease(lease, why);
   return { type: "deleted", revision: count === 0 ? view.revision : revision, count };
+}
+
+/**
+ * Leases live on shard 0. A guest is the row that holds a lease's keys on another shard. When its
+ * timer fires, the leader asks shard 0 whether the lease still exists. Its owner is no
+ * prefix that a client can have.
+ */
+const GUEST: Lease = { ttlMs: 500, owner: LAST };
+
+export function isGuest({ owner }: Lease): boolean {
+  return owner === GUEST.owner;
+}
+
+function grantGuest(view: StateView, sink: EffectSink, lease: bigint): void {
+  sink.grantLease(lease, { ...GUEST, grantedAt: view.index, idleSinceMs: null });
+}
+
+/**
+ * Prepares a lease for a new key. A guest gets a new `grantedAt`: the key may belong to a later
+ * lease with the same ID, which an `endGuest` that is under way must not end.
+ */
+export function hostGuest(view: StateView, sink: EffectSink, lease: bigint): void {
+  if (lease === NO_LEASE) return;
+  const stored = view.lease(lease);
+  if (stored === undefined || (isGuest(stored) && stored.grantedAt < view.index))
+    grantGuest(view, sink, lease);
+}
+
+export function applyGuestEnd(
+  view: StateView,
+  sink: EffectSink,
+  { lease, grantedAt }: LeaseRef,
+): CommandResult {
+  const stored = view.lease(lease);
+  if (stored?.grantedAt !== grantedAt || !isGuest(stored)) return failed(view, "CONFLICT");
+  return endLease(view, sink, { lease, why: "revoked" });
+}
+
+export function applyWidening(
+  view: StateView,
+  sink: EffectSink,
+  { lease, span }: Extract<ShardStep, { readonly type: "widenLease" }>,
+): CommandResult {
+  const stored = view.lease(lease);
+  if (stored === undefined) return failed(view, "LEASE_NOT_FOUND");
+  sink.markLease(lease, { span: hull(stored.span ?? span, span) });
+  return { type: "settings", revision: view.revision };
 }

@@ -2,6 +2,7 @@
 
 import type { StoredEvent } from "../codec/event.ts";
 import type { ReencryptionView } from "../reencryption.ts";
+import { revisionAfter } from "../shard/fence.ts";
 import type {
   ClusterSettings,
   CommandFailure,
@@ -39,19 +40,22 @@ export interface StateView extends LeaseView, ReencryptionView {
   recordOf(mark: IdempotencyMark): number | null;
 }
 
+export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "span">>;
+
 /** Receives the effects of a command in order. Only an import has several revisions. */
 export interface EffectSink {
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
   /** A lease that exists keeps its keys. */
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void;
-  /** Sets `idleSinceMs` of a lease that exists. */
-  markLease(id: bigint, idleSinceMs: number | null): void;
+  /** Changes a lease that exists, but not its timer. */
+  markLease(id: bigint, marks: LeaseMarks): void;
   /** Does nothing if the clock is already further. */
   advanceLeaseClock(clockMs: number): void;
   /** After its last key was deleted. */
   endLease(id: bigint, why: LeaseEnd): void;
-  remember(mark: IdempotencyMark, result: CommandResult): void;
+  /** A record from another shard keeps its time. */
+  remember(mark: IdempotencyMark & { readonly atMs?: number }, result: CommandResult): void;
   /** The same value, encrypted with another key. */
   replaceValue(key: Uint8Array, value: Uint8Array, record: StoredRecord): void;
   compact(compactRevision: Revision): void;
@@ -60,7 +64,7 @@ export interface EffectSink {
   skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
   /** Continues the latest revision, to which earlier entries have added this many changes. */
   resumeRevision(changes: number): void;
-  /** Sets or removes a record without an event. Only valid at the compact revision. */
+  /** Sets or removes a record without an event. No reader may need the key's past. */
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void;
   /** Adds an event to the latest revision, and changes no record. */
   addEvent(event: StoredEvent): void;
@@ -83,7 +87,7 @@ export function failed(
 }
 
 export function nextRevision(view: StateView): Revision {
-  return toRevision(view.revision + 1);
+  return revisionAfter(view.settings, view.revision);
 }
 
 /** What a put needs to check its lease. */

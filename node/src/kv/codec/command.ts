@@ -12,7 +12,8 @@
  * Input may come from a peer or a damaged disk: decoding throws only DecodeError. Its subclass
  * NewerVersionError means that the command is intact but needs a newer version.
  */
-import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+
+import { ByteReader, ByteWriter, DecodeError, type Format } from "../../codec/index.ts";
 import {
   checkFeatureVersion,
   readClusterSettings,
@@ -41,6 +42,7 @@ import {
   writeLeaseCommand,
 } from "./lease.ts";
 import { failureOf, numberOfFailure } from "./result.ts";
+import { shardStepFormat } from "./shard.ts";
 import { readFlag, readTransaction, transactionBytes, writeTransaction } from "./transaction.ts";
 
 /** A condition is encoded as its type, followed by the revision if it has one. */
@@ -97,6 +99,9 @@ const COMMAND_NUMBERS = {
   readOnlyTransaction: 17,
   checkpointLeases: 18,
   import: 19,
+  shard: 20,
+  /** Its mark has a key. */
+  keyedIdempotent: 21,
 } as const;
 
 const RETRYABLE_TYPES: ReadonlySet<Command["type"]> = new Set<RetryableCommand["type"]>([
@@ -116,6 +121,9 @@ export function isRetryableCommand(command: Command): command is RetryableComman
 }
 
 export function numberOf(command: Command | PutOperation | DeleteOperation): number {
+  if (command.type === "idempotent" && command.mark.key !== undefined) {
+    return COMMAND_NUMBERS.keyedIdempotent;
+  }
   return command.type === "put" && command.lease !== undefined
     ? COMMAND_NUMBERS.leasedPut
     : COMMAND_NUMBERS[command.type];
@@ -141,6 +149,7 @@ const FEATURE_VERSIONS = {
   readOnlyTransaction: 1,
   checkpointLeases: 1,
   import: 1,
+  shard: 1,
 } as const satisfies Record<Command["type"], number>;
 
 /** A command may be proposed once the cluster's feature version is at least this. */
@@ -196,6 +205,12 @@ export function decodeCommand(bytes: Uint8Array): {
   reader.end();
   return { header, command };
 }
+
+/** A command without a header. */
+export const commandFormat: Format<Command> = {
+  write: (writer, command) => writeBody(writer.u8(numberOf(command)), command),
+  read: (reader) => readBody(reader, reader.u8()),
+};
 
 /** Reads the header only. @throws DecodeError as decodeCommand */
 export function readHeader(data: Uint8Array): CommandHeader {
@@ -266,10 +281,11 @@ function bodyBytes(command: Command): number {
     case "expireLease":
       return 24;
     case "idempotent":
-      return MARK_BYTES + 1 + bodyBytes(command.command);
+      return MARK_BYTES + 5 + (command.mark.key?.length ?? 0) + bodyBytes(command.command);
     case "reject":
       return 1;
     case "changeSettings":
+    case "shard":
       return SETTINGS_BYTES;
     case "beginReencryption":
       return 0;
@@ -325,9 +341,7 @@ function writeBody(writer: ByteWriter, command: Command): void {
       writeLeaseCommand(writer, command);
       return;
     case "idempotent":
-      writeMark(writer, command.mark);
-      writer.u8(numberOf(command.command));
-      writeBody(writer, command.command);
+      writeIdempotent(writer, command);
       return;
     case "reject":
       writer.u8(numberOfFailure(command.code));
@@ -345,7 +359,18 @@ function writeBody(writer: ByteWriter, command: Command): void {
     case "import":
       writeImport(writer, command);
       return;
+    case "shard":
+      shardStepFormat.write(writer, command.step);
   }
+}
+
+function writeIdempotent(
+  writer: ByteWriter,
+  { mark, command }: Extract<Command, { readonly type: "idempotent" }>,
+): void {
+  writeMark(writer, mark);
+  if (mark.key !== undefined) writer.text(mark.key);
+  commandFormat.write(writer, command);
 }
 
 function writeKey(writer: ByteWriter, key: Uint8Array): void {
@@ -409,7 +434,8 @@ function readBody(reader: ByteReader, number: number): Command {
     case COMMAND_NUMBERS.expireLease:
       return readExpiry(reader);
     case COMMAND_NUMBERS.idempotent:
-      return { type: "idempotent", mark: readMark(reader), command: readRetryableCommand(reader) };
+    case COMMAND_NUMBERS.keyedIdempotent:
+      return readIdempotent(reader, number === COMMAND_NUMBERS.keyedIdempotent);
     case COMMAND_NUMBERS.reject:
       return { type: "reject", code: failureOf(reader.u8()) };
     case COMMAND_NUMBERS.changeSettings: {
@@ -422,16 +448,21 @@ function readBody(reader: ByteReader, number: number): Command {
       return readReencrypt(reader);
     case COMMAND_NUMBERS.import:
       return readImport(reader);
+    case COMMAND_NUMBERS.shard:
+      return { type: "shard", step: shardStepFormat.read(reader) };
     default:
       throw new DecodeError(`unknown command type ${number}`);
   }
 }
 
-function readRetryableCommand(reader: ByteReader): RetryableCommand {
+function readIdempotent(reader: ByteReader, hasKey: boolean): Command {
+  const mark = hasKey ? { ...readMark(reader), key: reader.text() } : readMark(reader);
   const number = reader.u8();
   // Checked first: commands inside of each other, thousands deep, would use up the stack.
-  const command = number === COMMAND_NUMBERS.idempotent ? null : readBody(reader, number);
-  if (command !== null && isRetryableCommand(command)) return command;
+  const { idempotent, keyedIdempotent } = COMMAND_NUMBERS;
+  const command =
+    number === idempotent || number === keyedIdempotent ? null : readBody(reader, number);
+  if (command !== null && isRetryableCommand(command)) return { type: "idempotent", mark, command };
   throw new DecodeError(`command ${number} can't have an idempotency mark`);
 }
 

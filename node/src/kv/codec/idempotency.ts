@@ -3,12 +3,12 @@
  *
  *   mark    id (16 bytes), fingerprint (16 bytes)
  *   record  mark, when it was made (u64, ms since 1970), result as type u8 and three u64
- *           (result.ts)
+ *           (result.ts); if the type has the bit 0x80, the start of the mark's key as text
  *   block   version (1), then up to RECORDS_PER_BLOCK records
  *
  * A record's number determines its block and its position in the block.
  */
-import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+import { ByteReader, ByteWriter, DecodeError, type Format } from "../../codec/index.ts";
 import type { IdempotencyMark, IdempotencyRecord } from "../types.ts";
 import { fromNumbers, toNumbers } from "./result.ts";
 
@@ -17,6 +17,14 @@ const FORMAT_VERSION = 1;
 const PART_BYTES = 16;
 export const MARK_BYTES: number = 2 * PART_BYTES;
 const RECORD_BYTES = MARK_BYTES + 33;
+const HAS_KEY = 0x80;
+/** A record keeps only this many bytes of its key. */
+export const RECORD_KEY_LENGTH_MAX = 64;
+
+export const idempotencyRecordFormat: Format<IdempotencyRecord> = {
+  write: writeRecord,
+  read: readRecord,
+};
 
 /** @throws RangeError for parts of another length: a bug of the caller */
 export function writeMark(writer: ByteWriter, { id, fingerprint }: IdempotencyMark): void {
@@ -35,10 +43,17 @@ export function readMark(reader: ByteReader): IdempotencyMark {
 }
 
 export function encodeIdempotencyRecord(record: IdempotencyRecord): Uint8Array {
+  const keyBytes = record.key === undefined ? 0 : 4 + RECORD_KEY_LENGTH_MAX;
+  return writeRecord(new ByteWriter(RECORD_BYTES + keyBytes, "pooled"), record).finish();
+}
+
+function writeRecord(writer: ByteWriter, record: IdempotencyRecord): ByteWriter {
   const [type, revision, first, second] = toNumbers(record.result);
-  const writer = new ByteWriter(RECORD_BYTES, "pooled");
+  const { key, atMs } = record;
   writeMark(writer, record);
-  return writer.u64(record.atMs).u8(type).u64(revision).u64(first).u64(second).finish();
+  writer.u64(atMs).u8(key === undefined ? type : type | HAS_KEY);
+  writer.u64(revision).u64(first).u64(second);
+  return key === undefined ? writer : writer.text(key.slice(0, RECORD_KEY_LENGTH_MAX));
 }
 
 /** @param records encoded ones */
@@ -65,10 +80,11 @@ export function decodeRecordInBlock(
   position: number,
 ): IdempotencyRecord | undefined {
   const reader = openBlock(bytes);
-  const before = position * RECORD_BYTES;
-  if (reader.remaining <= before) return undefined;
-  reader.raw(before);
-  return readRecord(reader);
+  for (let left = position; left > 0 && reader.remaining > 0; left -= 1) {
+    const type = reader.raw(RECORD_BYTES)[MARK_BYTES + 8] ?? 0;
+    if (type & HAS_KEY) reader.bytes();
+  }
+  return reader.remaining === 0 ? undefined : readRecord(reader);
 }
 
 function openBlock(bytes: Uint8Array): ByteReader {
@@ -81,6 +97,7 @@ function openBlock(bytes: Uint8Array): ByteReader {
 function readRecord(reader: ByteReader): IdempotencyRecord {
   const mark = readMark(reader);
   const atMs = reader.u64();
-  const numbers = [reader.u8(), reader.u64(), reader.u64(), reader.u64()] as const;
-  return { ...mark, atMs, result: fromNumbers(numbers) };
+  const type = reader.u8();
+  const result = fromNumbers([type & ~HAS_KEY, reader.u64(), reader.u64(), reader.u64()]);
+  return { ...mark, atMs, result, ...(type & HAS_KEY ? { key: reader.text() } : {}) };
 }

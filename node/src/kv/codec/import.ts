@@ -6,7 +6,7 @@
  *   lease    ID, ttlMs, remainingMs
  *   state    source, run (texts), sequence, active u8, loading u8, revision, changes, base, floor
  */
-import { type ByteReader, type ByteWriter, DecodeError } from "../../codec/index.ts";
+import { type ByteReader, type ByteWriter, DecodeError, type Format } from "../../codec/index.ts";
 import {
   type ImportCommand,
   type ImportedChange,
@@ -32,10 +32,7 @@ export function writeImport(writer: ByteWriter, { run, sequence, step }: ImportC
   if ("revision" in step) writer.u64(step.revision);
   if ("changes" in step) {
     writer.u32(step.changes.length);
-    for (const { key, modRevision, createRevision, version, lease, value } of step.changes) {
-      if (key.length === 0) throw new RangeError("a key must have at least one byte");
-      writer.bytes(key).u64(modRevision).u64(createRevision).u64(version).big64(lease).bytes(value);
-    }
+    for (const change of step.changes) writeChange(writer, change);
   }
   if ("leases" in step) {
     writer.u32(step.leases.length);
@@ -74,6 +71,14 @@ function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): reado
   const items: T[] = [];
   for (let left = reader.u32(); left > 0; left -= 1) items.push(read(reader));
   return items;
+}
+
+export const changeFormat: Format<ImportedChange> = { write: writeChange, read: readChange };
+
+function writeChange(writer: ByteWriter, change: ImportedChange): void {
+  const { key, modRevision, createRevision, version, lease, value } = change;
+  if (key.length === 0) throw new RangeError("a key must have at least one byte");
+  writer.bytes(key).u64(modRevision).u64(createRevision).u64(version).big64(lease).bytes(value);
 }
 
 function readChange(reader: ByteReader): ImportedChange {

@@ -2,12 +2,15 @@
  * The binary formats of leases: their rows, and the commands about them behind the header.
  *
  *   row  version (1), ttlMs u64, keyBytes u32, grantedAt u64, idleSinceMs + 1 (u64; 0 if the
- *        lease isn't idle), owner as text
+ *        lease isn't idle), owner as text. Version 2 adds the span
  */
+
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
 import type { Command, LeaseRef, StoredLease } from "../types.ts";
+import { intervalFormat } from "./shard.ts";
 
 const FORMAT_VERSION = 1;
+const FORMAT_WITH_SPAN = 2;
 
 export function encodeLease({
   ttlMs,
@@ -15,28 +18,32 @@ export function encodeLease({
   grantedAt,
   idleSinceMs,
   owner,
+  span,
 }: StoredLease): Uint8Array {
-  return new ByteWriter(64)
-    .u8(FORMAT_VERSION)
+  const writer = new ByteWriter(64)
+    .u8(span === undefined ? FORMAT_VERSION : FORMAT_WITH_SPAN)
     .u64(ttlMs)
     .u32(keyBytes)
     .u64(grantedAt)
     .u64(idleSinceMs === null ? 0 : idleSinceMs + 1)
-    .text(owner)
-    .finish();
+    .text(owner);
+  if (span !== undefined) intervalFormat.write(writer, span);
+  return writer.finish();
 }
 
 /** @throws DecodeError when the bytes are no lease */
 export function decodeLease(bytes: Uint8Array): StoredLease {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version !== FORMAT_VERSION) throw new DecodeError(`lease of format ${version}`);
+  const hasSpan = version === FORMAT_WITH_SPAN;
+  if (version !== FORMAT_VERSION && !hasSpan) throw new DecodeError(`lease of format ${version}`);
   const lease = {
     ttlMs: reader.u64(),
     keyBytes: reader.u32(),
     grantedAt: reader.u64(),
     idleSinceMs: readIdleSince(reader),
     owner: reader.text(),
+    ...(hasSpan && { span: intervalFormat.read(reader) }),
   };
   reader.end();
   return lease;

@@ -43,6 +43,7 @@ const FAILURES: readonly CommandFailure[] = [
   "IMPORT_IN_PROGRESS",
   "IMPORT_CONFLICT",
   "IMPORT_INVALID",
+  "WRONG_SHARD",
 ];
 
 export function isFailure(code: string): code is CommandFailure {

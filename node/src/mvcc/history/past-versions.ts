@@ -43,11 +43,19 @@ export const PAST_RANGE: KeyRange = {
 /** A put or a delete of a key. */
 export type Change = StoredEvent & Pick<EventPosition, "revision">;
 
+/** What a historical read sees. */
+export interface PastPoint {
+  readonly revision: Revision;
+  /** If it's finite, the read ignores later segments and the current records (`readCeiling`). */
+  readonly ceiling: number;
+}
+
 export class PastVersions {
   readonly #engine: Engine;
   readonly #path: string;
   readonly #rows: EngineIterator;
   readonly #revision: Revision;
+  readonly #ceiling: number;
   /** Opened when it's needed, so its view may be newer and lack what a compaction has removed. */
   #reversed: EngineIterator | null = null;
   #listed: readonly Revision[] | null = null;
@@ -56,7 +64,8 @@ export class PastVersions {
    * @param rows one view of `PAST_RANGE`, no older than the records to start from: what such a
    * record superseded is in it. The caller closes it
    */
-  constructor(engine: Engine, rows: EngineIterator, revision: Revision) {
+  constructor(engine: Engine, rows: EngineIterator, { revision, ceiling }: PastPoint) {
+    this.#ceiling = ceiling;
     this.#engine = engine;
     this.#path = engine.path;
     this.#rows = rows;
@@ -130,7 +139,8 @@ export class PastVersions {
   get #segments(): readonly Revision[] {
     if (this.#listed !== null) return this.#listed;
     this.#rows.seek(tagRange(TAG_HISTORY).start);
-    this.#listed = [...historySegmentsAfter(this.#path, this.#rows, this.#revision)];
+    const segments = [...historySegmentsAfter(this.#path, this.#rows, this.#revision)];
+    this.#listed = segments.filter((segment) => segment <= this.#ceiling);
     return this.#listed;
   }
 

@@ -205,7 +205,7 @@ export class CurrentSegment {
    */
   follow(settings: ClusterSettings): void {
     this.#boundary = settings.reencryption?.revision ?? toRevision(0);
-    this.#split = settings.import?.base ?? 0;
+    this.#split = Math.max(settings.import?.base ?? 0, settings.sharding?.splitAt ?? 0);
   }
 
   /** The segments that a compaction may remove, see `deadSegments`. */

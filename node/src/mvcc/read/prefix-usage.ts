@@ -107,7 +107,7 @@ export class PrefixUsage {
       resumeRevision: (changes) => sink.resumeRevision(changes),
       changeSettings: (settings) => sink.changeSettings(settings),
       grantLease: (id, lease) => sink.grantLease(id, lease),
-      markLease: (id, idleSinceMs) => sink.markLease(id, idleSinceMs),
+      markLease: (id, marks) => sink.markLease(id, marks),
       advanceLeaseClock: (clockMs) => sink.advanceLeaseClock(clockMs),
       endLease: (id, why) => sink.endLease(id, why),
       remember: (mark, result) => sink.remember(mark, result),

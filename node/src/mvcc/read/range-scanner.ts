@@ -74,9 +74,15 @@ export class RangeScanner {
   readonly #views: StateViews;
   readonly #options: ReaderOptions;
   readonly #assertOpen: () => void;
+  readonly #ceiling: number;
 
-  /** @param assertOpen throws if the reader is closed; called after each time slice */
-  constructor(views: StateViews, options: ReaderOptions, assertOpen: () => void) {
+  /** `assertOpen` is called after each time slice. For `ceiling`, see `PastPoint`. */
+  constructor(
+    views: StateViews,
+    options: ReaderOptions,
+    { assertOpen, ceiling }: { readonly assertOpen: () => void; readonly ceiling: number },
+  ) {
+    this.#ceiling = ceiling;
     this.#views = views;
     this.#options = options;
     this.#assertOpen = assertOpen;
@@ -85,11 +91,15 @@ export class RangeScanner {
   async scan(request: ScanRequest): Promise<ScanResult> {
     const { revision, countMax, limit, grouping } = request;
     const countsMore = revision !== null && countMax > limit && grouping === undefined;
-    if (!countsMore) return await this.#scanPage(request);
+    if (!countsMore || this.#isPurged) return await this.#scanPage(request);
     const page = await this.#scanPage({ ...request, countMax: 0 });
     if (page.type === "failed") return page;
     const count = page.more ? await this.#countRecent(request, revision) : page.rows.length;
     return count === null ? await this.#scanPage(request) : { ...page, count };
+  }
+
+  get #isPurged(): boolean {
+    return Number.isFinite(this.#ceiling);
   }
 
   async #scanPage(request: ScanRequest): Promise<ScanResult> {
@@ -119,13 +129,13 @@ export class RangeScanner {
       const { rowsPerSlice } = this.#options;
       const isLatest = revision === view.stats.revision;
       if (isLatest) return await this.#page(request, current, { revision, rowsPerSlice });
-      const recent = this.#openRecent(request, revision, opened);
+      const recent = this.#isPurged ? null : this.#openRecent(request, revision, opened);
       const past = recent ?? this.#openHistory(request, revision, opened);
       if (past.stats.compactRevision > revision) {
         return { type: "failed", code: "REVISION_COMPACTED", revision: past.stats.revision };
       }
-      const merged =
-        past.cursors.length === 0 ? current : new MergedRows([current, ...past.cursors]);
+      const sources = this.#isPurged ? past.cursors : [current, ...past.cursors];
+      const merged = sources.at(-1) === current ? current : new MergedRows(sources);
       const next = (): Step => {
         const row = merged.next();
         return row == null ? row : past.versions.resolve(row);
@@ -163,7 +173,7 @@ export class RangeScanner {
     const changes = this.#changesSince(request, revision, this.#openEvents(revision, opened));
     if (changes === null) return null;
     const deletes = findRecentDeletes(changes);
-    const past = this.#views.openPast(revision, opened);
+    const past = this.#views.openPast({ revision, ceiling: this.#ceiling }, opened);
     const cursors = deletes.length === 0 ? [] : [new RecentDeletes(past.versions, deletes)];
     return { ...past, cursors };
   }
@@ -207,11 +217,14 @@ export class RangeScanner {
   #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
     const { path } = this.#views.engine;
     const whole = this.#views.open(tagRange(TAG_HISTORY), opened);
-    const views = [...historySegmentsAfter(path, whole.rows, revision)].map((segment) => {
-      const range = historyRange(segment, request.start, request.end);
-      return { segment, rows: this.#views.open(range, opened).rows };
-    });
-    const past = this.#views.openPast(revision, opened);
+    const segments = [...historySegmentsAfter(path, whole.rows, revision)];
+    const views = segments
+      .filter((segment) => segment <= this.#ceiling)
+      .map((segment) => {
+        const range = historyRange(segment, request.start, request.end);
+        return { segment, rows: this.#views.open(range, opened).rows };
+      });
+    const past = this.#views.openPast({ revision, ceiling: this.#ceiling }, opened);
     const rowsMax = Math.max(HISTORY_ROWS_MIN, Math.ceil(this.#options.historyRows / views.length));
     const bounds = { past: past.versions, revision, rowsMax };
     return {

@@ -5,16 +5,21 @@
  * current records before the history, so it can't miss a record that is superseded in between.
  * Afterwards it checks that the revision wasn't compacted meanwhile.
  */
+
 import {
   currentKey,
+  currentRange,
   decodeEventBlock,
+  decodeEventKey,
   decodeLease,
   decodeRecord,
+  decodeRecordBlock,
   decodeRecordInBlock,
   EVENT_KEY_BYTES,
   type EventPosition,
   eventBytes,
   eventKey,
+  firstRecordAt,
   type IdempotencyRecord,
   type KeyRange,
   type KvRecord,
@@ -27,27 +32,40 @@ import {
   RECORDS_PER_BLOCK,
   type Revision,
   recordBlockKey,
+  recordBlockRange,
   type StoredEvent,
   type StoredRecord,
   TAG_EVENT,
   TAG_LEASE,
   tagRange,
   toRevision,
+  valueBytes,
 } from "../../kv/index.ts";
 import type {
   EventsResult,
   GetResult,
   HistoryWindow,
+  KeySize,
   LeaseRow,
+  RecordPage,
   ScanRequest,
   ScanResult,
+  ShardPosition,
   StateReader,
 } from "../../replica/index.ts";
 import type { Engine, EngineIterator, EngineRow } from "../engine.ts";
 import { decodeRow, StorageError } from "../errors.ts";
+import type { PastPoint } from "../history/past-versions.ts";
 import { STATS_KEY } from "../meta.ts";
 import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
-import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
+import { type FencedRead, ReadFence } from "./read-fence.ts";
+import {
+  attachValues,
+  countWithin,
+  currentRecords,
+  READ_MS_MAX,
+  type StoredRow,
+} from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
 /** Maximum size of the values that one `getMany` returns. */
@@ -61,6 +79,7 @@ export class EngineReader implements StateReader {
   readonly #views: Readonly<Record<HistoryWindow, StateViews>>;
   readonly #options: ReaderOptions;
   readonly #scans = new Set<Promise<unknown>>();
+  readonly #fence: ReadFence;
   #isClosed = false;
 
   constructor(engine: Engine, options: ReaderOptions = READER_DEFAULTS) {
@@ -70,6 +89,7 @@ export class EngineReader implements StateReader {
       visible: new StateViews(engine, options.bytesPerSlice, "visible"),
       retained: new StateViews(engine, options.bytesPerSlice, "retained"),
     };
+    this.#fence = new ReadFence(this.#views);
   }
 
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[] {
@@ -82,19 +102,27 @@ export class EngineReader implements StateReader {
 
   getAt(key: Uint8Array, asked: Revision | null, window: HistoryWindow = "visible"): GetResult {
     this.#assertOpen();
-    const views = this.#views[window];
+    const read = { start: key, end: null, revision: asked };
+    return this.#fence.get(read, (ceiling) => this.#getAt(this.#views[window], read, ceiling));
+  }
+
+  #getAt(
+    views: StateViews,
+    { start: key, revision: asked }: FencedRead,
+    ceiling: number,
+  ): GetResult {
     const location = currentKey(key);
     const [row, value] = this.#engine.getMany([STATS_KEY, location]);
     const stats = views.statsOf(row);
     const revision = asked ?? stats.revision;
     const code = windowFailure(stats, revision);
     if (code !== null) return { type: "failed", code, revision: stats.revision };
-    const current = this.#decode(location, value);
+    const current = Number.isFinite(ceiling) ? undefined : this.#decode(location, value);
     // Nothing was deleted or replaced after the latest revision.
     const isLatest = revision === stats.revision;
     if (current === undefined && isLatest) return { type: "absent", revision };
     const isCurrent = current !== undefined && current.modRevision <= revision;
-    const stored = isCurrent ? current : historic(views, { key, revision, current });
+    const stored = isCurrent ? current : historic(views, { key, revision, ceiling, current });
     const [record] =
       stored === null ? [null] : attachValues(this.#engine, [{ key, record: stored }]);
     if (isCurrent && record) return { type: "found", record, revision: stats.revision };
@@ -116,7 +144,8 @@ export class EngineReader implements StateReader {
       const { rows, stats } = views.open({ start: eventKey(from), end }, opened);
       const { revision, compactRevision } = stats;
       if (from.revision < compactRevision) return { type: "compacted", revision: compactRevision };
-      return readEvents({ path: this.#engine.path, rows, latest: revision }, from, bytesMax);
+      const source = { path: this.#engine.path, rows, latest: revision };
+      return this.#fence.filter(from, readEvents(source, from, bytesMax));
     } finally {
       for (const rows of opened) rows.close();
     }
@@ -163,11 +192,42 @@ export class EngineReader implements StateReader {
     );
   }
 
+  idempotencyRecords(from: number, max: number): RecordPage {
+    this.#assertOpen();
+    const blocksMax = Math.ceil(max / RECORDS_PER_BLOCK);
+    const blocks = firstRows(this.#engine, recordBlockRange(from), blocksMax + 1);
+    const records: IdempotencyRecord[] = [];
+    let next = from;
+    for (const { key, value } of blocks.slice(0, blocksMax)) {
+      const block = decodeRow({ path: this.#engine.path, key }, value, decodeRecordBlock);
+      records.push(...block.slice(Math.max(0, from - firstRecordAt(key))));
+      next = firstRecordAt(key) + block.length;
+    }
+    return { records, next, more: blocks.length > blocksMax };
+  }
+
+  sizes({ start, end }: KeyRange, max: number): readonly KeySize[] {
+    this.#assertOpen();
+    const sizes: KeySize[] = [];
+    for (const { key, record } of currentRecords(this.#engine, currentRange(start, end), max)) {
+      if (sizes.push({ key, bytes: key.length + valueBytes(record) }) === max) break;
+    }
+    return sizes;
+  }
+
+  position(): ShardPosition {
+    this.#assertOpen();
+    return this.#fence.position();
+  }
+
   /** @throws StorageError CORRUPT, IO; CLOSED when that happened meanwhile */
   async scan(request: ScanRequest): Promise<ScanResult> {
     this.#assertOpen();
     const views = this.#views[request.window ?? "visible"];
-    const scan = new RangeScanner(views, this.#options, () => this.#assertOpen()).scan(request);
+    const assertOpen = (): void => this.#assertOpen();
+    const scan = this.#fence.scan(request, (ceiling) =>
+      new RangeScanner(views, this.#options, { assertOpen, ceiling }).scan(request),
+    );
     this.#scans.add(scan);
     try {
       return await scan;
@@ -223,17 +283,17 @@ function isWhole(record: StoredRecord | undefined): record is KvRecord | undefin
   return record?.value !== null;
 }
 
-interface PastKey {
+interface PastKey extends PastPoint {
   readonly key: Uint8Array;
-  readonly revision: Revision;
   readonly current: StoredRecord | undefined;
 }
 
 /** The version at a revision before `current`; null when there was none, or it is compacted. */
-function historic(views: StateViews, { key, revision, current }: PastKey): StoredRecord | null {
+function historic(views: StateViews, past: PastKey): StoredRecord | null {
+  const { key, revision, current } = past;
   const opened: Opened = [];
   try {
-    const { versions, stats } = views.openPast(revision, opened);
+    const { versions, stats } = views.openPast(past, opened);
     return stats.compactRevision > revision ? null : versions.find(key, current);
   } finally {
     for (const rows of opened) rows.close();
@@ -281,6 +341,7 @@ function readEvents(source: EventRows, from: EventPosition, bytesMax: number): E
   for (const event of eventsFrom(source, from)) {
     const { revision, sub } = event;
     if (revision > last) break;
+    if (!("key" in event)) return endBefore(revision);
     if (bytes > bytesMax) {
       if (revision !== events[0]?.revision) return endBefore(revision);
       return { type: "events", events, next: { revision, sub } };
@@ -291,9 +352,21 @@ function readEvents(source: EventRows, from: EventPosition, bytesMax: number): E
   return endBefore(last + 1);
 }
 
-function* eventsFrom({ path, rows }: EventRows, { revision, sub }: EventPosition) {
+/** Each advance of the revision leaves a block without events. */
+const EMPTY_BLOCKS_MAX = 1024;
+
+/** After too many empty blocks, it yields the bare position that it has reached. */
+function* eventsFrom(
+  { path, rows }: EventRows,
+  { revision, sub }: EventPosition,
+): Generator<EventPosition | (EventPosition & StoredEvent), void> {
+  let emptyBlocks = 0;
   for (let [row] = rows.next(1); row !== undefined; [row] = rows.next(1)) {
-    yield* decodeRow({ path, key: row.key }, row.value, decodeEventBlock).filter(
+    const location = { path, key: row.key };
+    const events = decodeRow(location, row.value, decodeEventBlock);
+    if (events.length === 0) emptyBlocks += 1;
+    if (emptyBlocks > EMPTY_BLOCKS_MAX) yield decodeRow(location, row.key, decodeEventKey);
+    yield* events.filter(
       (event) => event.revision > revision || (event.revision === revision && event.sub >= sub),
     );
   }

@@ -6,7 +6,7 @@ import type { Revision } from "../../kv/index.ts";
 import type { HistoryWindow, ReadFailure } from "../../replica/index.ts";
 import type { Engine, EngineIterator, EngineRange } from "../engine.ts";
 import { corrupt, decodeRow, type StorageError } from "../errors.ts";
-import { PAST_RANGE, PastVersions } from "../history/past-versions.ts";
+import { PAST_RANGE, type PastPoint, PastVersions } from "../history/past-versions.ts";
 import { blankStats, decodeStats, STATS_KEY, type StateStats } from "../meta.ts";
 
 /** What a reader has opened and must close. */
@@ -20,6 +20,8 @@ export interface OpenedPast {
 
 export class StateViews {
   readonly engine: Engine;
+  /** Whether any view so far had a shard's state. */
+  sawSharding = false;
   readonly #batchBytesMax: number;
   readonly #window: HistoryWindow;
 
@@ -50,9 +52,9 @@ export class StateViews {
   }
 
   /** To be called after the records were read that it starts from (see `PastVersions`). */
-  openPast(revision: Revision, opened: Opened): OpenedPast {
+  openPast(point: PastPoint, opened: Opened): OpenedPast {
     const { rows, stats } = this.open(PAST_RANGE, opened);
-    const versions = new PastVersions(this.engine, rows, revision);
+    const versions = new PastVersions(this.engine, rows, point);
     opened.push(versions);
     return { versions, stats };
   }
@@ -69,6 +71,7 @@ export class StateViews {
   statsOf(row: Uint8Array | undefined): StateStats {
     if (row === undefined) return blankStats();
     const stats = decodeRow({ path: this.engine.path, key: STATS_KEY }, row, decodeStats);
+    this.sawSharding ||= stats.shardingIndex > 0;
     if (this.#window === "retained") stats.compactRevision = stats.retainedRevision;
     return stats;
   }

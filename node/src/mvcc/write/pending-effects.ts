@@ -28,10 +28,12 @@ import {
   type KeyRange,
   type KvRecord,
   type LeaseEnd,
+  type LeaseMarks,
   leaseKey,
   NO_LEASE,
   type Revision,
   recordBytes,
+  revisionAfter,
   type StateView,
   type StoredEvent,
   type StoredLease,
@@ -172,6 +174,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   changeSettings(settings: ClusterSettings): void {
+    if (settings.sharding !== this.#settings.sharding) this.stats.shardingIndex = this.index;
     this.follow(settings);
     const row = encodeSettings(settings);
     this.#hashMarked(HASH_MARKS.settings, row);
@@ -301,8 +304,9 @@ export class PendingEffects implements StateView, EffectSink {
    * records. After a crash, the committed entry is applied again and writes the same rows.
    */
   #historyBatch(revision: Revision): EngineBatch {
-    const isLarge = this.#batch.bytes >= this.#aheadBytes;
-    return isLarge && revision === this.#written.revision + 1 ? this.#ahead : this.#batch;
+    if (this.#batch.bytes < this.#aheadBytes) return this.#batch;
+    const isNext = revision === revisionAfter(this.#settings, this.#written.revision);
+    return isNext ? this.#ahead : this.#batch;
   }
 
   /** Leaves the stored revision and applied index as they are. */
@@ -335,8 +339,8 @@ export class PendingEffects implements StateView, EffectSink {
     this.#hashMarked(HASH_MARKS.lease, this.#leases.grant(id, lease));
   }
 
-  markLease(id: bigint, idleSinceMs: number | null): void {
-    this.#hashMarked(HASH_MARKS.lease, this.#leases.mark(id, idleSinceMs));
+  markLease(id: bigint, marks: LeaseMarks): void {
+    this.#hashMarked(HASH_MARKS.lease, this.#leases.mark(id, marks));
   }
 
   advanceLeaseClock(clockMs: number): void {
@@ -389,6 +393,7 @@ export class PendingEffects implements StateView, EffectSink {
       this.stats.retainedRevision = revision;
     }
     this.#advance(revision);
+    this.#events.close(this.#batch);
     // A block without events: the latest block always has the latest revision.
     this.#batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   }

@@ -76,11 +76,16 @@ export class PendingIdempotency {
   }
 
   /** @param timestampMs of the command's leader. @returns the record, to be hashed */
-  add(mark: IdempotencyMark, result: CommandResult, timestampMs: number): Uint8Array {
+  add(
+    mark: IdempotencyMark & { readonly atMs?: number },
+    result: CommandResult,
+    timestampMs: number,
+  ): Uint8Array {
     this.#clockMs = Math.max(this.#clockMs, timestampMs);
     this.#forgetOldest();
-    this.#index.add(mark.id, this.#clockMs);
-    const record = encodeIdempotencyRecord({ ...mark, atMs: this.#clockMs, result });
+    const atMs = Math.min(this.#clockMs, mark.atMs ?? this.#clockMs);
+    this.#index.add(mark.id, atMs);
+    const record = encodeIdempotencyRecord({ ...mark, atMs, result });
     this.#block.push(record);
     this.#hasNews = true;
     if (this.#block.length === RECORDS_PER_BLOCK) {

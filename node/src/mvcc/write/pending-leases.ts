@@ -10,6 +10,7 @@ import {
   encodeLease,
   keyWithLease,
   type LeaseEnd,
+  type LeaseMarks,
   leasedKey,
   leasedRange,
   leaseKey,
@@ -93,8 +94,8 @@ export class PendingLeases {
   }
 
   /** @returns what is hashed of it */
-  mark(id: bigint, idleSinceMs: number | null): Uint8Array {
-    const lease = { ...this.#existing(id), idleSinceMs };
+  mark(id: bigint, marks: LeaseMarks): Uint8Array {
+    const lease = { ...this.#existing(id), ...marks };
     this.#set(id, lease);
     return Buffer.concat([leaseKey(id), encodeLease(lease)]);
   }

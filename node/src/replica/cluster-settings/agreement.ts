@@ -14,6 +14,7 @@ import type { NodeId, RaftStatus } from "../../raft/index.ts";
 import { type KeyNeed, ReplicaError } from "../api.ts";
 import type {
   Announcement,
+  OtherShards,
   PeerMessage,
   PendingChange,
   SealingKeys,
@@ -23,6 +24,7 @@ import { needsOfKeys, planSettings } from "./plan.ts";
 
 export interface AgreementPorts {
   readonly keys: SealingKeys;
+  readonly otherShards?: OtherShards | undefined;
   /** A node announces, and the leader plans, at most so often, ms. */
   readonly intervalMs: number;
   status(): RaftStatus;
@@ -35,6 +37,18 @@ export interface AgreementPorts {
 
 const NOTHING_PENDING: readonly PendingChange[] = [];
 const NO_NEEDS: readonly KeyNeed[] = [];
+
+/**
+ * What this node supports and needs. It may lag behind: then its values have a key that the others
+ * have replaced, although it is the one that seals in the state here.
+ */
+export function announcementOf(keys: SealingKeys, { settings }: StateSummary): Announcement {
+  const activeKey = keys.active();
+  const { sealingKey } = settings;
+  const isActive = sealingKey === null || sealingKey.id === activeKey?.id;
+  const olderKeys = isActive ? keys.olderKeys : [...keys.olderKeys, sealingKey.id];
+  return { featureVersion: FEATURE_VERSION, activeKey, olderKeys };
+}
 
 export class SettingsAgreement {
   readonly #ports: AgreementPorts;
@@ -99,9 +113,7 @@ export class SettingsAgreement {
     if (leader === null || (!isNews && nowMs - this.#lastMs < this.#ports.intervalMs)) return;
     this.#lastMs = nowMs;
     this.#leader = `${leader}/${term}`;
-    const activeKey = this.#ports.keys.active();
-    const olderKeys = this.#olderKeys(activeKey);
-    const own = { featureVersion: FEATURE_VERSION, activeKey, olderKeys };
+    const own = announcementOf(this.#ports.keys, this.#ports.state());
     if (role === "leader") {
       this.#announced.set(id, own);
       this.#lead(own);
@@ -113,21 +125,12 @@ export class SettingsAgreement {
     this.#ports.send(leader, { type: "announcement", announcement: own });
   }
 
-  /**
-   * This node may lag behind: then its values have a key that the others have replaced, although
-   * it is the one that seals in the state here.
-   */
-  #olderKeys(activeKey: SealingKey | null): readonly string[] {
-    const { olderKeys } = this.#ports.keys;
-    const { sealingKey } = this.#ports.state().settings;
-    const isActive = sealingKey === null || sealingKey.id === activeKey?.id;
-    return isActive ? olderKeys : [...olderKeys, sealingKey.id];
-  }
-
   #lead(own: Announcement): void {
     const { configuration, configurationIndex } = this.#ports.status();
     const { settings } = this.#ports.state();
-    const facts = { own, members: configuration.members, announced: this.#announced, settings };
+    const { members } = configuration;
+    const others = this.#ports.otherShards?.members() ?? [];
+    const facts = { own, members, announced: this.#announced, settings, others };
     const { next, pending } = planSettings(facts);
     this.#keyNeeds = needsOfKeys(facts, this.#ports.keys.ids);
     const isNews = JSON.stringify(pending) !== JSON.stringify(this.#pending);

@@ -6,7 +6,7 @@
 import { type ClusterSettings, isSameKey, type SealingKey } from "../../kv/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
 import type { KeyNeed } from "../api.ts";
-import type { Announcement, PendingChange } from "../ports.ts";
+import type { Announcement, MemberAnnouncement, PendingChange } from "../ports.ts";
 
 export interface SettingsFacts {
   /** The leader's own announcement. */
@@ -15,6 +15,16 @@ export interface SettingsFacts {
   /** By member, the leader's own included; members that haven't announced anything are absent. */
   readonly announced: ReadonlyMap<NodeId, Announcement>;
   readonly settings: ClusterSettings;
+  /** The members of other shards. */
+  readonly others?: readonly MemberAnnouncement[];
+}
+
+function allMembers({
+  members,
+  announced,
+  others = [],
+}: SettingsFacts): readonly MemberAnnouncement[] {
+  return [...members.map(({ id, name }) => ({ name, announcement: announced.get(id) })), ...others];
 }
 
 export interface SettingsPlan {
@@ -24,13 +34,11 @@ export interface SettingsPlan {
 }
 
 /** @param ids of the leader's key ring; other members may need further keys */
-export function needsOfKeys(
-  { members, announced, settings }: SettingsFacts,
-  ids: readonly string[],
-): readonly KeyNeed[] {
-  const others = members.flatMap(({ id }) => announced.get(id)?.olderKeys ?? []);
-  const isNeeded = (member: Member, id: string): boolean => {
-    const announcement = announced.get(member.id);
+export function needsOfKeys(facts: SettingsFacts, ids: readonly string[]): readonly KeyNeed[] {
+  const { settings } = facts;
+  const members = allMembers(facts);
+  const others = members.flatMap(({ announcement }) => announcement?.olderKeys ?? []);
+  const isNeeded = ({ announcement }: MemberAnnouncement, id: string): boolean => {
     if (announcement === undefined) return true;
     return announcement.activeKey?.id === id || announcement.olderKeys.includes(id);
   };
@@ -59,8 +67,10 @@ interface Planned<T> {
 }
 
 /** The highest version that all members support. A step may be larger than one. */
-function planFeatureVersion({ members, announced, settings }: SettingsFacts): Planned<number> {
-  const versionOf = ({ id }: Member): number => announced.get(id)?.featureVersion ?? 0;
+function planFeatureVersion(facts: SettingsFacts): Planned<number> {
+  const { settings } = facts;
+  const members = allMembers(facts);
+  const versionOf = (one: MemberAnnouncement): number => one.announcement?.featureVersion ?? 0;
   const versions = members.map(versionOf);
   const next = Math.max(settings.featureVersion, Math.min(...versions));
   const wanted = Math.max(...versions);
@@ -74,10 +84,11 @@ function planFeatureVersion({ members, announced, settings }: SettingsFacts): Pl
  * sealed yet, and a member without it isn't ready and says so.
  */
 function planSealingKey(facts: SettingsFacts): Planned<SealingKey | null> {
-  const { own, members, announced, settings } = facts;
+  const { own, settings } = facts;
+  const members = allMembers(facts);
   const present = settings.sealingKey;
   if (present === null) return { next: own.activeKey, pending: null };
-  const keyOf = ({ id }: Member): SealingKey | null => announced.get(id)?.activeKey ?? null;
+  const keyOf = (one: MemberAnnouncement): SealingKey | null => one.announcement?.activeKey ?? null;
   const keys = members.map(keyOf);
   const wanted = keys.find((key) => key !== null && !isSameKey(key, present)) ?? null;
   if (wanted === null) return { next: present, pending: null };

@@ -90,7 +90,7 @@ export class KeyRetirement {
     if (keys.olderKeys.length === 0 || this.#isBusy || nowMs < this.#nextAtMs) return;
     const step = nextStep(options, this.#facts(nowMs));
     if (step.type !== "reencrypt") this.#unreadable = null;
-    if (step.type === "retire") keys.retireOlderKeys();
+    if (step.type === "retire" && !this.#setup.otherShards?.needOlderKeys()) keys.retireOlderKeys();
     if (step.type === "propose") this.#run(() => this.#core.propose(step.command));
     if (step.type === "reencrypt" && this.#setup.takesValues()) {
       this.#run(() => this.#reencrypt(step));

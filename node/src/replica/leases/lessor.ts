@@ -4,10 +4,10 @@
  * leader may have renewed gets its full TTL again, so it can't expire early. A lease that is known
  * to be idle continues its countdown (checkpoints.ts), so it does expire.
  */
-import type { Command } from "../../kv/index.ts";
+import { type Command, isGuest, type LeaseRef } from "../../kv/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { LeaseCounts } from "../api.ts";
-import type { Applied, LeaseQuery, StateSummary } from "../ports.ts";
+import type { Applied, LeaseQuery, OtherShards, StateSummary } from "../ports.ts";
 import type { LeaseRow, StateReader } from "../state-reader.ts";
 import { LeaseCheckpoints } from "./checkpoints.ts";
 import { LeaseTimers } from "./timers.ts";
@@ -23,12 +23,15 @@ export interface LessorPorts {
   propose(command: Command): Promise<unknown>;
   /** Deleting keys takes some disk space. Leases don't expire while there is none. */
   takesExpiry(): boolean;
+  readonly otherShards?: OtherShards | undefined;
 }
 
 /** Leases that are read at each tick after an election. */
 const LOADED_PER_TICK = 1000;
 /** Expired leases whose ends are proposed at once. Applying them takes some 20 ms. */
 const ENDING_MAX = 256;
+/** A guest's lease is checked at least this often, because a revocation may have missed it. */
+const GUEST_CHECK_MS = 10_000;
 
 interface Tenure {
   readonly term: number;
@@ -109,6 +112,7 @@ export class Lessor {
     timers.advance(this.#ports.monotonicMs());
     const renewed: bigint[] = [];
     const remaining = queries.map(({ lease, renews }) => {
+      if (this.#ports.otherShards !== undefined && this.#isGuest(lease)) return 0;
       if (!timers.has(lease)) this.#loadOne(tenure, lease);
       if (!renews) return timers.remainingMs(lease);
       const remainingMs = timers.renew(lease);
@@ -171,9 +175,30 @@ export class Lessor {
       tenure.ending -= 1;
     };
     // Whether a failed one is in the log is unknown, so the lease can't be renewed any more.
-    this.#ports.propose({ type: "expireLease", lease, term, grantedAt }).then(ended, () => {
+    const ending = this.#isGuest(lease)
+      ? this.#checkGuest(timers, { lease, grantedAt })
+      : this.#ports.propose({ type: "expireLease", lease, term, grantedAt });
+    ending.then(ended, () => {
       ended();
       timers.retry(lease);
     });
+  }
+
+  #isGuest(lease: bigint): boolean {
+    const row = this.#ports.reader.lease(lease);
+    return row !== undefined && isGuest(row);
+  }
+
+  async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
+    const { lease, grantedAt } = guest;
+    const { otherShards } = this.#ports;
+    // A node that doesn't route can't ask. A guest on shard 0 is a lease that has ended there.
+    const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
+    const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
+    if (remainingMs === 0) {
+      await this.#ports.propose({ type: "shard", step: { type: "endGuest", ...guest } });
+    } else if (timers.has(lease) && timers.grantedAt(lease) === grantedAt) {
+      timers.begin(lease, { ttlMs: Math.min(remainingMs, GUEST_CHECK_MS), grantedAt });
+    }
   }
 }

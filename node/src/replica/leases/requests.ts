@@ -38,7 +38,7 @@ export interface LeaseRequestPorts {
 const PAUSE_TICKS = 10;
 
 export function createLeases(
-  { options, storage, transport, runtime, takesExpiry }: ReplicaSetup,
+  { options, storage, transport, runtime, takesExpiry, otherShards }: ReplicaSetup,
   core: Pick<LessorPorts, "status" | "confirm" | "propose">,
 ): LeaseRequests {
   return new LeaseRequests({
@@ -47,6 +47,7 @@ export function createLeases(
     lessor: new Lessor({
       ...core,
       takesExpiry,
+      otherShards,
       reader: storage.reader,
       pauseMs: PAUSE_TICKS * options.tickMs,
       monotonicMs: () => runtime.monotonicMs(),

@@ -5,9 +5,8 @@
 import { crc32 } from "node:zlib";
 import { BACKUP_MAGIC, BACKUP_VERSION, encodeBackupEnd } from "@kvcluster/protocol";
 import { ByteWriter } from "../../codec/index.ts";
-import type { Identity as NodeIdentity, SnapshotSource } from "../../replica/index.ts";
+import type { Identity as NodeIdentity, SnapshotSource, StateAge } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { StateAge } from "../replica/port.ts";
 
 /** The bytes before the first chunk. */
 function encodeHeader(identity: NodeIdentity, source: SnapshotSource): Uint8Array {

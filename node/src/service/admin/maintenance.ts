@@ -2,6 +2,7 @@
 import type { Alarm, NodeStatus, StateHash } from "@kvcluster/protocol";
 import { type Config, effectiveConfig } from "../../config/index.ts";
 import { FEATURE_VERSION, FIRST_SETTINGS, toRevision } from "../../kv/index.ts";
+import type { StaleLimit } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Audit } from "../audit.ts";
 import type { Caller, Gate } from "../gate.ts";
@@ -9,7 +10,6 @@ import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { catchUpForBackup } from "../replica/catch-up.ts";
-import type { StaleLimit } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 import { Backup } from "./backup.ts";
 import { identityOf } from "./membership.ts";

@@ -1,7 +1,7 @@
 /**
  * The port through which administrators inspect and manage this node and its Raft group. It always
  * refers to the local process, so status calls are synchronous. It can't read or write single keys:
- * that takes a `ReplicaPort` (replica/port.ts).
+ * that takes a `ReplicaPort` (replica/data-port.ts).
  */
 import type { NodeService, ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";

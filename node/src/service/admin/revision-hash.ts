@@ -5,9 +5,9 @@
  */
 import { createHash } from "node:crypto";
 import type { Revision } from "../../kv/index.ts";
+import type { ReplicaPort } from "../../replica/index.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 
 /** One page is in memory at a time. A compaction doesn't end the scan while history is retained. */

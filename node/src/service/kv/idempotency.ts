@@ -12,12 +12,12 @@ import {
   type IdempotencyRecord,
   isRetryableCommand,
 } from "../../kv/index.ts";
+import type { ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import type { Caller, IdempotentRequest } from "../gate.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
 /** The result of a command. `isRepeated`: it's the stored result of an earlier attempt. */

@@ -7,13 +7,12 @@ import { isUtf8 } from "node:buffer";
 import type { JsonKey } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
 import { isEmptySpan, type KvRecord, NO_LEASE, type Revision, toRevision } from "../../kv/index.ts";
-import type { HistoryWindow } from "../../replica/index.ts";
+import type { Consistency, HistoryWindow, ReplicaPort, StateAge } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import type { Consistency, ReplicaPort, StateAge } from "../replica/port.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import { type KeyOfRange, type ReadPorts, ReadView, type StoredKey, toRow } from "./read-view.ts";
@@ -246,7 +245,8 @@ export class Keys {
     const replica = isEmptySpan(query.range)
       ? this.#gate.authorizeNoKeys(caller)
       : this.#gate.authorize(caller, [{ verb: "read", ranges: [query.range] }]);
-    await replica.catchUp(consistency, caller.deadlineMs);
+    const coversDirectory = query.range.end === null;
+    await replica.catchUp({ ...consistency, coversDirectory }, caller.deadlineMs);
     const reader = { replica, client: caller.identity, waitMs: caller.deadlineMs };
     const revision = consistency.revision === null ? null : toRevision(consistency.revision);
     return new Selection(new ReadView(this.#reads, reader, { revision, window: "visible" }), query);

@@ -12,11 +12,16 @@ import {
   type Revision,
   withValue,
 } from "../../kv/index.ts";
-import type { HistoryWindow, KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
+import type {
+  HistoryWindow,
+  KeyValue,
+  ReplicaPort,
+  ScanRequest,
+  ScanResult,
+} from "../../replica/index.ts";
 import type { Identity, KeyRange } from "../authorization.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 import { rejectionOf } from "./writes.ts";
 

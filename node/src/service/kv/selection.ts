@@ -71,6 +71,11 @@ export class Selection {
     return this.#view.revision();
   }
 
+  /** The latest revision that this node knows for the keys of the request. */
+  async latestRevision(): Promise<Revision> {
+    return (await this.#view.reader.replica.summary()).revision;
+  }
+
   /**
    * Yields what `format` makes of each batch of keys. `format` also gets empty batches during a
    * long search, so that it can cancel the search by throwing.

@@ -26,12 +26,12 @@ import {
   transactionBytes,
   WriteSet,
 } from "../../kv/index.ts";
+import type { ReplicaPort, StaleLimit } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import { Semaphore } from "../limits/semaphore.ts";
-import type { ReplicaPort, StaleLimit } from "../replica/port.ts";
 import { toOrder } from "../watch/changes.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import { type KeyOfRange, type ReadPorts, ReadView } from "./read-view.ts";
@@ -224,7 +224,7 @@ export class Transactions {
     const replica =
       permissions.length === 0
         ? this.#gate.authorizeNoKeys(caller)
-        : this.#gate.authorize(caller, permissions);
+        : this.#gate.authorize(caller, permissions, "atomicRead");
     const call = { caller, replica, endsAtMs: performance.now() + caller.deadlineMs };
     const partsBytes = parts > UNRESERVED_PARTS_MAX ? parts * PART_BYTES : 0;
     if (partsBytes > 0) memory.uploads.reserve(caller.identity, partsBytes);

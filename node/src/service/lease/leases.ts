@@ -5,14 +5,13 @@
 import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../../config/index.ts";
 import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
-import type { LeaseQuery, LeaseRow } from "../../replica/index.ts";
+import type { LeaseQuery, LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { Caller, Gate } from "../gate.ts";
+import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import { PrefixSet } from "./prefix-set.ts";
 import { findDenial, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.ts";
 
@@ -46,6 +45,7 @@ export interface LeasesPorts {
   readonly limits: LimitsConfig;
   readonly clients: Clients;
   readonly memory: MemoryBudget;
+  readonly shards?: ShardAccess | undefined;
 }
 
 /** Besides the errors that a method lists, it can throw those of `Gate.authorizeLeases`. */
@@ -55,8 +55,10 @@ export class Leases {
   readonly #limits: LimitsConfig;
   readonly #clients: Clients;
   readonly #memory: MemoryBudget;
+  readonly #shards: ShardAccess | undefined;
 
-  constructor(gate: Gate, { writer, limits, clients, memory }: LeasesPorts) {
+  constructor(gate: Gate, { writer, limits, clients, memory, shards }: LeasesPorts) {
+    this.#shards = shards;
     this.#memory = memory;
     this.#gate = gate;
     this.#writer = writer;
@@ -112,6 +114,8 @@ export class Leases {
     caller: Caller,
     { lease, ttlMs }: { readonly lease: bigint | null; readonly ttlMs: number },
   ): Promise<bigint> {
+    if (lease !== null && this.#gate.isSharded)
+      await this.#shards?.current()?.leases.clear(lease, caller.deadlineMs);
     const id = lease ?? newId();
     const owned: Lease = { ttlMs, owner: this.#prefixes(caller, "write").encode() };
     const { leasesMax } = this.#limits;

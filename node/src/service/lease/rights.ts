@@ -6,8 +6,7 @@
  * attach a key that keeps its creator from renewing it. So a lease also stores the prefixes that
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
-import type { LeaseRow } from "../../replica/index.ts";
-import type { ReplicaPort } from "../replica/port.ts";
+import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
 /** A lease that a request uses, and the key that it attaches, if any. */

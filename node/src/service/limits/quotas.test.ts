@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Command } from "../../kv/index.ts";
-import type { PrefixUsage } from "../../replica/index.ts";
+import type { PrefixUsage, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import { Quotas } from "./quotas.ts";
 
 function bytes(text: string): Uint8Array {

@@ -15,9 +15,8 @@ import {
   type PutOperation,
   valueBytes,
 } from "../../kv/index.ts";
-import type { PrefixUsage, UsageMeter } from "../../replica/index.ts";
+import type { PrefixUsage, ReplicaPort, UsageMeter } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 
 interface Amount {
   readonly keys: number;

@@ -1,7 +1,8 @@
 /** Brings the local replica up to the consistency that a read or a backup asks for. */
+
+import type { Consistency, StaleLimit, StateAge } from "../../replica/index.ts";
 import { ReplicaError, type ReplicaService } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { Consistency, StaleLimit, StateAge } from "./port.ts";
 
 type Driver = Pick<ReplicaService, "status" | "stalenessMs" | "readBarrier">;
 

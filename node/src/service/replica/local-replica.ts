@@ -12,26 +12,24 @@ import type {
 } from "../../kv/index.ts";
 import type { LogIndex } from "../../raft/index.ts";
 import type {
+  Consistency,
+  CurrentRecord,
+  CurrentRecords,
   EventsResult,
   GetResult,
   HistoryWindow,
   LeaseQuery,
   LeaseRow,
+  ReplicaPort,
   ReplicaService,
+  ReplicaSummary,
   ScanRequest,
   ScanResult,
+  StateAge,
 } from "../../replica/index.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { catchUp } from "./catch-up.ts";
-import type {
-  Consistency,
-  CurrentRecord,
-  CurrentRecords,
-  ReplicaPort,
-  ReplicaSummary,
-  StateAge,
-} from "./port.ts";
 import { ReadBatcher, readCurrent } from "./read-batcher.ts";
 
 /** Maximum number of keys in one call to the storage engine. */

@@ -4,9 +4,8 @@
  * it arrived.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { ReplicaService } from "../../replica/index.ts";
+import type { CurrentRecord, CurrentRecords, ReplicaService } from "../../replica/index.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
-import type { CurrentRecord, CurrentRecords } from "./port.ts";
 
 interface Waiter {
   readonly key: Uint8Array;

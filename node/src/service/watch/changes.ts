@@ -6,13 +6,15 @@ import {
   type StoredEvent,
   toRevision,
 } from "../../kv/index.ts";
+import type { GetResult, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/read-view.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
 
 export interface ChangePorts {
-  readonly replica: () => Pick<ReplicaPort, "events" | "getAt" | "scan">;
+  readonly events: ReplicaPort["events"];
+  /** Reads a change's key from the retained history, at its revision or the one before. */
+  readonly read: (change: Change, revision: Revision) => Promise<GetResult>;
   /** See deleted-records.ts. */
   readonly deleted: { find(change: Change): Promise<KvRecord | undefined> };
   readonly sealer: Sealer;
@@ -75,9 +77,9 @@ export class Change {
     if (this.type === "delete") return null;
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
-    const rest = await this.#ports.replica().events({ revision: this.revision, sub: 0 }, 0);
-    if (rest.type === "compacted") throw compacted(rest.revision);
-    throw new Error(`revision ${this.revision} of a change is compacted, and its events aren't`);
+    const rest = await this.#ports.events({ revision: this.revision, sub: 0 }, 0);
+    // Another member of a shard may have served this read, and retain more.
+    throw compacted(rest.type === "compacted" ? rest.revision : this.revision + 1);
   }
 
   /** The key before the change; null when it didn't exist, or was compacted. */
@@ -97,7 +99,7 @@ export class Change {
   }
 
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
-    const result = await this.#ports.replica().getAt(this.key, revision, "retained");
+    const result = await this.#ports.read(this, revision);
     if (result.type === "failed") return "compacted";
     if (result.type === "absent") return null;
     return this.#withRecord(result.record);

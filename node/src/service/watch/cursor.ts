@@ -45,8 +45,12 @@ type WatchState = "synced" | "ready" | "behind" | "closed";
 
 /** What watches and their streams need of the hub. */
 export interface WatchHub {
-  /** No synced watch has an unread event up to this revision. */
-  dispatched(): number;
+  /** Whether watches can be on different shards, whose revisions advance independently. */
+  isSharded(): boolean;
+  /** A revision with all acknowledged writes to these watches. null: it can't be known now. */
+  newest(watches: Iterable<Watch>, caller: Caller): Promise<number | null>;
+  /** Whether their dispatchers have reached a revision. */
+  reach(watches: Iterable<Watch>, revision: number): boolean;
   /** Open watches on this node. */
   count(): number;
   /** @throws ApiError FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN */
@@ -61,9 +65,18 @@ export interface WatchHub {
   closed(watch: Watch): void;
 }
 
+/** What a watch needs of its `Dispatcher`. */
+export interface WatchSource {
+  readonly applied: number;
+  readonly dispatched: number;
+  read(watch: Watch): Promise<WatchPage>;
+}
+
 /** An open watch. `Watches.open` creates it, and a `WatchStream` usually drives it. */
 export class Watch {
-  readonly range: WatchedRange<Watch>;
+  /** The dispatcher sets both. They change when the keys move to another shard. */
+  range: WatchedRange<Watch>;
+  dispatcher: WatchSource | null = null;
   readonly identity: Identity;
   /** The revision that the client asked for. null: it starts after all acknowledged writes. */
   readonly start: number | null;
@@ -96,7 +109,15 @@ export class Watch {
 
   /** It has read all of its events up to this revision, which never decreases. */
   get progress(): number {
-    return Math.max(this.from - 1, this.state === "synced" ? this.#hub.dispatched() : 0);
+    return Math.max(
+      this.from - 1,
+      this.state === "synced" ? (this.dispatcher?.dispatched ?? 0) : 0,
+    );
+  }
+
+  /** The latest revision that this node knows for its keys. */
+  get latest(): number {
+    return this.dispatcher?.applied ?? 0;
   }
 
   get isClosed(): boolean {

@@ -2,10 +2,12 @@
  * Reads ahead the records that a range delete has removed, for watches that want previous values.
  * A scan opens the history once for hundreds of keys, and a get opens it for each.
  */
+
 import { LRUCache } from "lru-cache";
 import { type KvRecord, type Revision, toRevision } from "../../kv/index.ts";
+import type { ScanRequest, ScanResult } from "../../replica/index.ts";
 import { Semaphore } from "../limits/semaphore.ts";
-import { type Change, type ChangePorts, fromOrder, toOrder } from "./changes.ts";
+import { type Change, fromOrder, toOrder } from "./changes.ts";
 
 const SCAN = {
   limit: 256,
@@ -18,8 +20,10 @@ const CACHE_BYTES_MAX = 2 * 1024 * 1024;
 /** The heap of a cached record without its key and value. */
 const RECORD_BYTES = 512;
 
+type ScanPast = (request: ScanRequest & { readonly revision: Revision }) => Promise<ScanResult>;
+
 export class DeletedRecords {
-  readonly #replica: ChangePorts["replica"];
+  readonly #scan: ScanPast;
   readonly #scans = new Semaphore(1);
   readonly #records = new LRUCache<string, KvRecord>({
     maxSize: CACHE_BYTES_MAX,
@@ -28,8 +32,8 @@ export class DeletedRecords {
   /** Scans don't pay off for this revision: other keys lie between the deleted ones. */
   #scattered: Revision | null = null;
 
-  constructor(replica: ChangePorts["replica"]) {
-    this.#replica = replica;
+  constructor(scan: ScanPast) {
+    this.#scan = scan;
   }
 
   /** Returns the record that a change has deleted, or undefined if the caller must get it. */
@@ -40,7 +44,7 @@ export class DeletedRecords {
       if (this.#records.has(name)) return this.#records.get(name);
       const range = { start: fromOrder(order), end: fromOrder(readAheadTo) };
       const before = toRevision(revision - 1);
-      const page = await this.#replica().scan({ ...SCAN, ...range, revision: before });
+      const page = await this.#scan({ ...SCAN, ...range, revision: before });
       if (page.type === "failed") return undefined;
       if (page.more && page.rows.length === SCAN.limit) this.#scattered = revision;
       for (const { key, record } of page.rows) {

@@ -6,14 +6,16 @@
  * Both loops only move cursors. A watch reads its events when its client can take them. So no watch
  * has a queue, a timer or a pending promise, and a slow one takes no more memory than an idle one.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { EventPosition } from "../../kv/index.ts";
+import { ReplicaError } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Change } from "./changes.ts";
 import type { Match, Watch, WatchPage } from "./cursor.ts";
 import { type History, isBefore, RECENT_MAX, type Step, startOf } from "./history.ts";
-import { RangeIndex, type WatchedRange } from "./range-index.ts";
+import { RangeIndex, WatchedRange } from "./range-index.ts";
 
 /** Watches that a loop updates in one turn of the event loop. Each may start its stream's work. */
 const WATCHES_PER_TURN = 512;
@@ -21,6 +23,8 @@ const WATCHES_PER_TURN = 512;
 const PAGE_CHANGES = 256;
 /** For fewer deletes, it's cheaper to get each previous value by itself. */
 const READ_AHEAD_CHANGES_MIN = 32;
+
+const SHARD_RETRY_MS = 100;
 
 type Range = WatchedRange<Watch>;
 
@@ -56,9 +60,16 @@ export class Dispatcher {
     this.#ports = ports;
   }
 
-  /** Adds a watch whose range comes from `ranges.intern`. */
   add(watch: Watch): void {
-    const { range } = watch;
+    // A range is a node of one index.
+    const own =
+      watch.dispatcher === null
+        ? watch.range
+        : new WatchedRange<Watch>(watch.range.keys, watch.range.only);
+    const range = this.ranges.intern(own);
+    watch.range = range;
+    watch.dispatcher = this;
+    watch.longMatch = null;
     watch.slot = range.members.length;
     // Most ranges have one watch, and `push` would allocate room for 17.
     if (watch.slot === 0) range.members = [watch];
@@ -78,6 +89,7 @@ export class Dispatcher {
     if (range.members.length === 0) this.ranges.delete(range);
     this.#waiting.delete(watch);
     this.#sweeping.delete(watch);
+    if (this.ranges.isEmpty) this.#advanceTo(this.applied);
   }
 
   onApplied(revision: number): void {
@@ -93,12 +105,24 @@ export class Dispatcher {
    * @throws ApiError REVISION_COMPACTED
    */
   async read(watch: Watch): Promise<WatchPage> {
-    const { from, longMatch } = watch;
+    const { from, longMatch, range } = watch;
+    const nothing = { changes: [], revision: from - 1, rest: null };
+    if (watch.state !== "ready") return nothing;
     watch.longMatch = null;
-    const page =
-      longMatch?.first === from
-        ? await this.#readPart(watch.range, longMatch, longMatch.firstSub)
-        : await this.#readRevisions(watch.range, from);
+    let page: WatchPage;
+    try {
+      page =
+        longMatch?.first === from
+          ? await this.#readPart(range, longMatch, longMatch.firstSub)
+          : await this.#readRevisions(range, from);
+    } catch (error) {
+      if (!isShardDown(error)) throw error;
+      // A sweep waits for the shard, so the other watches of the stream needn't.
+      if (watch.range === range) this.#settle(watch, false);
+      return nothing;
+    }
+    // Its keys have moved meanwhile, and the page lacks the events of their new shard.
+    if (watch.range !== range) return nothing;
     watch.from = Math.max(from, page.revision + 1);
     this.#settle(watch, page.changes.length > 0 || this.#ports.history.isRecent(watch.from));
     return page;
@@ -212,6 +236,10 @@ export class Dispatcher {
       } while (at.sub > 0);
       return { matches, upTo: at.revision - 1 };
     } catch (error) {
+      if (isShardDown(error)) {
+        await sleep(SHARD_RETRY_MS, undefined, { ref: false });
+        return { matches: new Map(), upTo: from - 1 };
+      }
       if (!(error instanceof ApiError && error.code === "REVISION_COMPACTED")) throw error;
       // Any range may have had events there. Each watch gets the error when it reads them.
       const upTo = (error.extras.revision ?? 0) - 1;
@@ -246,7 +274,7 @@ async function forEachMatch(scan: Scan, visit: (watch: Watch, match: Match) => v
   for (const [range, match] of scan.matches) {
     // A copy, because a watch that closes meanwhile moves another one.
     for (const watch of range.members.slice()) {
-      if (watch.from <= match.last) visit(watch, match);
+      if (watch.range === range && watch.from <= match.last) visit(watch, match);
       count += 1;
       if (count % WATCHES_PER_TURN === 0) await nextTurn();
     }
@@ -257,4 +285,9 @@ function wake(watch: Watch, match: Match): void {
   watch.from = Math.max(watch.from, match.first);
   watch.longMatch = match.isLong ? match : null;
   watch.become("ready");
+}
+
+/** Only a read from another shard fails like this. */
+function isShardDown(error: unknown): boolean {
+  return error instanceof ReplicaError;
 }

@@ -3,7 +3,6 @@ import { LRUCache } from "lru-cache";
 import { type EventPosition, type Revision, toRevision } from "../../kv/index.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { Change, type ChangePorts, compacted } from "./changes.ts";
-import { DeletedRecords } from "./deleted-records.ts";
 
 /** Stored events after which a step ends. */
 const STEP_BYTES = 64 * 1024;
@@ -34,8 +33,8 @@ export class History {
   /** One read at a time, because its step often serves the next ones, too. */
   readonly #reads = new Semaphore(1);
 
-  constructor(ports: Omit<ChangePorts, "deleted">, cacheBytes: number) {
-    this.#ports = { ...ports, deleted: new DeletedRecords(ports.replica) };
+  constructor(ports: ChangePorts, cacheBytes: number) {
+    this.#ports = ports;
     this.#older = new LRUCache({
       max: OLDER_STEPS_MAX,
       maxSize: cacheBytes,
@@ -54,7 +53,9 @@ export class History {
     }
     this.#recent.push(step);
     this.#recentChanges += step.list.length;
-    while (this.#recentChanges > RECENT_MAX && this.#recent.length > 1) {
+    // A step has no changes if the revision only advanced.
+    const recent = this.#recent;
+    while (Math.max(this.#recentChanges, recent.length) > RECENT_MAX && recent.length > 1) {
       this.#recentChanges -= this.#recent.shift()?.list.length ?? 0;
     }
     return step;
@@ -98,7 +99,7 @@ export class History {
   }
 
   async #load(from: EventPosition): Promise<Step> {
-    const result = await this.#ports.replica().events(from, STEP_BYTES);
+    const result = await this.#ports.events(from, STEP_BYTES);
     if (result.type === "compacted") throw compacted(result.revision);
     const list = result.events.map((event) => new Change(event, this.#ports));
     return { from, next: result.next, list };

@@ -2,26 +2,29 @@
  * The watches of a node: it admits and authorizes them, and ends them when the node can't serve.
  * dispatcher.ts finds their events, and stream.ts sends them to clients.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { WatchGroup } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../../config/index.ts";
-import type { AppliedListeners } from "../../replica/index.ts";
+import { SHARDS_MAX } from "../../kv/index.ts";
+import type { AppliedListeners, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Identity, KeyRange } from "../authorization.ts";
-import type { Caller, Gate } from "../gate.ts";
+import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import { checkKeyLength } from "../kv/sizes.ts";
 import type { Clients } from "../limits/clients.ts";
 import { type MemoryBudget, SMALL_REQUEST_BYTES } from "../limits/memory-budget.ts";
 import type { Scheduler } from "../limits/scheduler.ts";
 import type { WatchBuffers } from "../limits/watch-buffers.ts";
-import type { ReplicaPort } from "../replica/port.ts";
 import type { Sealer } from "../sealer.ts";
-import { compacted } from "./changes.ts";
+import { type ChangePorts, compacted } from "./changes.ts";
 import { Watch, type WatchHub, type WatchPage, type WatchRequest } from "./cursor.ts";
+import { DeletedRecords } from "./deleted-records.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { Freshness } from "./freshness.ts";
 import { History } from "./history.ts";
 import { WatchedRange } from "./range-index.ts";
+import { ShardFeeds } from "./shard-feeds.ts";
 import { type WatchClient, WatchStream } from "./stream.ts";
 import { groupWatches } from "./watch-groups.ts";
 
@@ -49,11 +52,14 @@ interface WatchPorts {
   readonly limits: LimitsConfig;
   readonly clients: Clients;
   readonly freshness: Freshness;
+  readonly shards?: ShardAccess | undefined;
 }
 
 export class Watches {
   readonly #ports: WatchPorts;
   readonly #dispatcher: Dispatcher;
+  /** Replaces that dispatcher on a node that routes. */
+  #feeds: ShardFeeds | null = null;
   readonly #failureListeners = new Set<(error: unknown) => void>();
   /** The read barriers that begin in the next turn of the event loop, by their deadline. */
   readonly #barriers = new Map<number, Promise<unknown>>();
@@ -65,7 +71,13 @@ export class Watches {
   /** Set while watches are open. */
   #stopMonitor: (() => void) | null = null;
   readonly #hub: WatchHub = {
-    dispatched: () => this.#dispatcher.dispatched,
+    isSharded: () => this.#feeds?.isSharded === true,
+    newest: async (watches, caller) =>
+      this.#feeds === null
+        ? (await this.#ports.gate.newestPositionFor(caller)).revision
+        : await this.#feeds.newest(watches, caller.deadlineMs),
+    reach: (watches, revision) =>
+      this.#feeds?.reach(watches, revision) ?? this.#dispatcher.dispatched >= revision,
     count: () => this.#open,
     authorize: (watch, caller) => this.#reauthorize(watch, caller),
     read: (watch, caller) => this.#read(watch, caller),
@@ -75,7 +87,7 @@ export class Watches {
       return () => this.#failureListeners.delete(fail);
     },
     closed: (watch) => {
-      this.#dispatcher.remove(watch);
+      (this.#feeds ?? this.#dispatcher).remove(watch);
       this.#release(watch.identity, watch.range);
     },
   };
@@ -87,8 +99,14 @@ export class Watches {
       return this.#replica;
     };
     const cacheBytes = Math.ceil(ports.limits.memoryBudgetBytes * CACHE_SHARE);
+    const local: ChangePorts = {
+      events: (from, bytesMax) => replica().events(from, bytesMax),
+      read: ({ key }, revision) => replica().getAt(key, revision, "retained"),
+      deleted: new DeletedRecords((request) => replica().scan(request)),
+      sealer: ports.sealer,
+    };
     this.#dispatcher = new Dispatcher({
-      history: new History({ replica, sealer: ports.sealer }, cacheBytes),
+      history: new History(local, cacheBytes),
       tasks: ports.scheduler.reads,
       fail: (error) => this.#failAll(error),
     });
@@ -106,7 +124,13 @@ export class Watches {
 
   /** Who watches what, and how far behind they are. */
   groups(): readonly WatchGroup[] {
-    return groupWatches(this.#dispatcher.ranges.all(), this.#dispatcher.applied);
+    const dispatchers = this.#feeds?.dispatchers ?? [this.#dispatcher];
+    const stride = this.#hub.isSharded() ? SHARDS_MAX : 1;
+    const lagOf = ({ latest, progress }: Watch): number => Math.ceil((latest - progress) / stride);
+    return groupWatches(
+      dispatchers.flatMap(({ ranges }) => ranges.all()),
+      lagOf,
+    );
   }
 
   /**
@@ -124,22 +148,25 @@ export class Watches {
     for (const key of [start, end]) if (key !== null) checkKeyLength(key, limits);
     this.#checkServing();
     const range = new WatchedRange<Watch>(request.range, request.only);
+    this.#feeds ??= this.#createFeeds();
     this.#admit(identity, range);
     try {
       // The next revision is the one after all that were acknowledged before. A node that has just
       // started doesn't know yet whether it can reach its cluster.
       if (request.from === null || !freshness.isKnown) await this.#barrier(replica, caller);
+      if (request.from !== null && this.#feeds) await this.#feeds.prepare(range, request.from - 1);
       const { revision, compactRevision } = await replica.summary();
       this.#replica = replica;
       this.#dispatcher.onApplied(revision);
       const watch = new Watch(this.#hub, {
-        range: this.#dispatcher.ranges.intern(range),
+        range,
         identity,
         start: request.from,
         compactRevision,
         from: request.from ?? revision + 1,
       });
-      this.#dispatcher.add(watch);
+      if (this.#feeds === null) this.#dispatcher.add(watch);
+      else this.#feeds.place(watch);
       return watch;
     } catch (error) {
       this.#release(identity, range);
@@ -149,14 +176,22 @@ export class Watches {
 
   /** Creates the stream that sends watches to one client connection. The caller must close it. */
   stream(client: WatchClient): WatchStream {
-    const { gate, scheduler, buffers } = this.#ports;
-    return new WatchStream({ hub: this.#hub, gate, sends: scheduler.sends, buffers }, client);
+    const { scheduler, buffers } = this.#ports;
+    return new WatchStream({ hub: this.#hub, sends: scheduler.sends, buffers }, client);
   }
 
   /** Fails all watches with SHUTTING_DOWN, so that their clients reconnect to another node. */
   close(): void {
     this.#isClosed = true;
     this.#failAll(shuttingDown());
+  }
+
+  #createFeeds(): ShardFeeds | null {
+    const { scheduler, sealer, limits } = this.#ports;
+    const shards = this.#ports.shards?.current() ?? null;
+    const cacheBytes = Math.ceil((limits.memoryBudgetBytes * CACHE_SHARE) / 4);
+    const fail = (error: unknown): void => this.#failAll(error);
+    return shards && new ShardFeeds({ shards, tasks: scheduler.reads, sealer, cacheBytes, fail });
   }
 
   #admit(identity: Identity, range: WatchedRange<Watch>): void {
@@ -188,6 +223,8 @@ export class Watches {
 
   /** Watches that are opened together share a barrier, so they can't fill the queue of reads. */
   #barrier(replica: ReplicaPort, { deadlineMs }: Caller): Promise<unknown> {
+    // The router shares them by shard.
+    if (this.#feeds !== null) return replica.readBarrier(deadlineMs);
     const barrier =
       this.#barriers.get(deadlineMs) ??
       nextTurn().then(() => {
@@ -211,7 +248,9 @@ export class Watches {
   async #read(watch: Watch, caller: Caller): Promise<WatchPage> {
     this.#reauthorize(watch, caller);
     if (watch.from < watch.compactRevision) throw compacted(watch.compactRevision);
-    return this.#prepare(await this.#dispatcher.read(watch), watch, { counted: -1 });
+    return this.#prepare(await (watch.dispatcher ?? this.#dispatcher).read(watch), watch, {
+      counted: -1,
+    });
   }
 
   /**
@@ -220,6 +259,7 @@ export class Watches {
    */
   #prepare(page: WatchPage, watch: Watch, position: { counted: number }): WatchPage {
     const { changes, revision, rest } = page;
+    this.#feeds?.values.expect(changes);
     const sub = changes.at(-1)?.sub ?? -1;
     if (sub > position.counted) this.#changesSent += changes.length;
     position.counted = Math.max(position.counted, sub);

@@ -8,7 +8,7 @@
  * watch API (https://etcd.io/docs/v3.5/learning/api_guarantees/#watch-apis), and Kubernetes' watch
  * cache depends on it.
  */
-import type { Caller, Gate } from "../gate.ts";
+import type { Caller } from "../gate.ts";
 import type { MemoryClient } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { WatchBuffers } from "../limits/watch-buffers.ts";
@@ -85,7 +85,6 @@ export interface WatchEncoder<Event> {
 
 export interface WatchStreamPorts {
   readonly hub: WatchHub;
-  readonly gate: Pick<Gate, "newestPositionFor">;
   readonly sends: TaskQueue;
   readonly buffers: WatchBuffers;
 }
@@ -143,8 +142,8 @@ export class WatchStream {
       if (this.#isClosed) watch.close();
       if (watch.isClosed) return undefined;
       // A client that reconnects before the first event resumes after the reported revision.
-      if (watch.start === null) watch.from = Math.max(watch.from, this.#reportedRevision + 1);
-      else if (watch.start > this.#ports.hub.dispatched() + 1) this.#future.add(watch);
+      if (watch.start === null) watch.from = Math.max(watch.from, this.#sharedRevision + 1);
+      else if (watch.start > (watch.dispatcher?.dispatched ?? 0) + 1) this.#future.add(watch);
       this.#watches.set(watch, encoder);
       const written = encoder.sendCreated();
       watch.listener = this.#onState;
@@ -177,7 +176,12 @@ export class WatchStream {
    */
   report(revision: number): number {
     this.#reportedRevision = Math.max(this.#reportedRevision, revision);
-    return this.#reportedRevision;
+    return Math.max(revision, this.#sharedRevision);
+  }
+
+  /** With shards, each watch has its own revision: another one's could skip its next events. */
+  get #sharedRevision(): number {
+    return this.#ports.hub.isSharded() ? 0 : this.#reportedRevision;
   }
 
   /**
@@ -196,7 +200,9 @@ export class WatchStream {
   }
 
   async #sendProgressOfAll(send: (revision: number) => Written): Promise<void> {
-    const { revision } = await this.#ports.gate.newestPositionFor(this.#client.authenticate());
+    const { hub } = this.#ports;
+    const revision = await hub.newest(this.#watches.keys(), this.#client.authenticate());
+    if (revision === null) return;
     const endsAtMs = performance.now() + CATCH_UP_MS;
     while (performance.now() < endsAtMs && this.#isOpen) {
       const wanted = Math.max(revision, this.#reportedRevision);
@@ -206,7 +212,7 @@ export class WatchStream {
         this.#future.delete(watch);
       }
       const isIdle = this.#current === null && this.#behind.size === 0;
-      if (isIdle && (this.#watches.size === 0 || this.#ports.hub.dispatched() >= wanted)) {
+      if (isIdle && (this.#watches.size === 0 || hub.reach(this.#watches.keys(), wanted))) {
         await send(wanted);
         return;
       }
@@ -295,7 +301,7 @@ export class WatchStream {
     this.#ports.hub.authorize(watch, caller);
     const { progress } = watch;
     const isBusy = this.#isInRevision || watch === this.#current || watch.state === "ready";
-    return isBusy || progress < this.#reportedRevision ? undefined : encoder.sendProgress(progress);
+    return isBusy || progress < this.#sharedRevision ? undefined : encoder.sendProgress(progress);
   }
 
   get #isOpen(): boolean {

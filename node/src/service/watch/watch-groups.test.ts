@@ -16,11 +16,15 @@ function watch(keys: KeyRange, ...cursors: readonly number[]) {
   return { keys, members: cursors.map((from) => ({ identity, progress: from - 1 })) };
 }
 
+function behind(revision: number) {
+  return ({ progress }: { readonly progress: number }): number => revision - progress;
+}
+
 test("watches of a client for the same keys are one group, as far behind as the slowest", () => {
   const one: KeyRange = { start: bytes("flags/"), end: null };
   const rest: KeyRange = { start: bytes("b"), end: bytes("") };
   const watches = [watch(flags, 11, 4), watch(one, 11), watch(rest, 10)];
-  assert.deepEqual(groupWatches(watches, 10), [
+  assert.deepEqual(groupWatches(watches, behind(10)), [
     { ...identity, keys: "prefix", start: { key: "flags/" }, watches: 2, behind: 7 },
     { ...identity, keys: "range", start: { key: "b" }, end: { key: "" }, watches: 1, behind: 1 },
     { ...identity, keys: "key", start: { key: "flags/" }, watches: 1, behind: 0 },
@@ -31,10 +35,10 @@ test("a watch of the future is not behind, and the furthest behind survive the l
   const many = Array.from({ length: WATCH_GROUPS_MAX + 1 }, (_, at) =>
     watch({ start: bytes(`${at}`), end: null }, at + 2),
   );
-  const groups = groupWatches(many, 1);
+  const groups = groupWatches(many, behind(1));
   assert.equal(groups.length, WATCH_GROUPS_MAX);
   assert.ok(groups.every(({ behind }) => behind === 0));
-  assert.deepEqual(groupWatches(many, WATCH_GROUPS_MAX + 1)[0]?.start, { key: "0" });
+  assert.deepEqual(groupWatches(many, behind(WATCH_GROUPS_MAX + 1))[0]?.start, { key: "0" });
 });
 
 test("long keys make no response that other members would reject", () => {
@@ -44,7 +48,7 @@ test("long keys make no response that other members would reject", () => {
     return watch({ start, end: Buffer.alloc(4096, 2) }, 1);
   });
   const short = watch(flags, 2);
-  const groups = groupWatches([...many, short].slice(1), 2);
+  const groups = groupWatches([...many, short].slice(1), behind(2));
   assert.ok(JSON.stringify(groups).length < defaultTransportLimits.queryResponseBytesMax);
   assert.deepEqual(groups.at(-1)?.start, { key: "flags/" });
 });

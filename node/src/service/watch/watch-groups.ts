@@ -4,10 +4,14 @@ import type { Identity, KeyRange } from "../authorization.ts";
 import { keyToJson } from "../kv/keys.ts";
 import { clientKey } from "../limits/clients.ts";
 
-/** The watches of one range. A watch has read its events up to the revision `progress`. */
-interface Watched {
+interface Member {
+  readonly identity: Identity;
+}
+
+/** The watches of one range. */
+interface Watched<M> {
   readonly keys: KeyRange;
-  readonly members: readonly { readonly identity: Identity; readonly progress: number }[];
+  readonly members: readonly M[];
 }
 
 /** Total size of the groups. It must fit in the response to a query between members. */
@@ -32,13 +36,17 @@ function describe({ identity, range, watches, behind }: Group): WatchGroup {
   return { subject, issuer, ...describeKeys(range), watches, behind };
 }
 
-function groupByClient({ keys: range, members }: Watched, revision: number): Group[] {
+function groupByClient<M extends Member>(
+  { keys: range, members }: Watched<M>,
+  lagOf: (member: M) => number,
+): Group[] {
   const groups = new Map<string, Group>();
-  for (const { identity, progress } of members) {
+  for (const member of members) {
+    const { identity } = member;
     const name = clientKey(identity);
     const group = groups.get(name) ?? { identity, range, watches: 0, behind: 0 };
     group.watches += 1;
-    group.behind = Math.max(group.behind, revision - progress);
+    group.behind = Math.max(group.behind, lagOf(member));
     groups.set(name, group);
   }
   return [...groups.values()];
@@ -48,14 +56,17 @@ function slowest<T extends { readonly behind: number }>(items: T[]): T[] {
   return items.sort((a, b) => b.behind - a.behind).slice(0, WATCH_GROUPS_MAX);
 }
 
-/** @param revision this node's latest revision */
-export function groupWatches(ranges: readonly Watched[], revision: number): readonly WatchGroup[] {
+/** @param lagOf the number of writes that a watch is behind */
+export function groupWatches<M extends Member>(
+  ranges: readonly Watched<M>[],
+  lagOf: (member: M) => number,
+): readonly WatchGroup[] {
   // The slowest groups are in the slowest ranges, which are much cheaper to find.
   const lags = ranges.map((range) => ({
     range,
-    behind: range.members.reduce((most, { progress }) => Math.max(most, revision - progress), 0),
+    behind: range.members.reduce((most, member) => Math.max(most, lagOf(member)), 0),
   }));
-  const latest = slowest(slowest(lags).flatMap(({ range }) => groupByClient(range, revision)));
+  const latest = slowest(slowest(lags).flatMap(({ range }) => groupByClient(range, lagOf)));
   let bytesLeft = REPORT_BYTES_MAX;
   return latest.map(describe).filter((group) => {
     const bytes = Buffer.byteLength(JSON.stringify(group));

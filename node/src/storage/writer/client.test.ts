@@ -35,6 +35,9 @@ function readerWith(page: Promise<ScanResult>): StateReader {
     lease: () => assert.fail("not used"),
     leases: () => assert.fail("not used"),
     leasedKeys: () => assert.fail("not used"),
+    idempotencyRecords: () => assert.fail("not used"),
+    sizes: () => assert.fail("not used"),
+    position: () => assert.fail("not used"),
     idempotencyRecord: () => assert.fail("not used"),
   };
 }

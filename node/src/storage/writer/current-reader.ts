@@ -3,15 +3,24 @@
  * on the old state before it is closed. Read errors are reported, so that a node that can't read
  * its state stops serving.
  */
-import type { EventPosition, IdempotencyRecord, KvRecord, Revision } from "../../kv/index.ts";
+import type {
+  EventPosition,
+  IdempotencyRecord,
+  KeyRange,
+  KvRecord,
+  Revision,
+} from "../../kv/index.ts";
 import { StorageError } from "../../mvcc/index.ts";
 import type {
   EventsResult,
   GetResult,
   HistoryWindow,
+  KeySize,
   LeaseRow,
+  RecordPage,
   ScanRequest,
   ScanResult,
+  ShardPosition,
   StateReader,
 } from "../../replica/index.ts";
 
@@ -31,59 +40,43 @@ export class CurrentReader implements StateReader {
   }
 
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[] {
-    try {
-      return this.#current.reader.getMany(keys);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.getMany(keys));
   }
 
   getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult {
-    try {
-      return this.#current.reader.getAt(key, revision, window);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.getAt(key, revision, window));
   }
 
   events(from: EventPosition, bytesMax: number, window?: HistoryWindow): EventsResult {
-    try {
-      return this.#current.reader.events(from, bytesMax, window);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.events(from, bytesMax, window));
   }
 
   lease(id: bigint): LeaseRow | undefined {
-    try {
-      return this.#current.reader.lease(id);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.lease(id));
   }
 
   leases(from: bigint, max: number): readonly LeaseRow[] {
-    try {
-      return this.#current.reader.leases(from, max);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.leases(from, max));
   }
 
   leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[] {
-    try {
-      return this.#current.reader.leasedKeys(lease, from, max);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.leasedKeys(lease, from, max));
   }
 
   idempotencyRecord(number: number): IdempotencyRecord | undefined {
-    try {
-      return this.#current.reader.idempotencyRecord(number);
-    } catch (error) {
-      throw this.#reported(error);
-    }
+    return this.#read((reader) => reader.idempotencyRecord(number));
+  }
+
+  idempotencyRecords(from: number, max: number): RecordPage {
+    return this.#read((reader) => reader.idempotencyRecords(from, max));
+  }
+
+  sizes(range: KeyRange, max: number): readonly KeySize[] {
+    return this.#read((reader) => reader.sizes(range, max));
+  }
+
+  position(): ShardPosition {
+    return this.#read((reader) => reader.position());
   }
 
   async scan(request: ScanRequest): Promise<ScanResult> {
@@ -111,6 +104,14 @@ export class CurrentReader implements StateReader {
   get #current(): Source {
     if (this.#source === null) throw new Error("the state isn't open yet");
     return this.#source;
+  }
+
+  #read<T>(read: (reader: StateReader) => T): T {
+    try {
+      return read(this.#current.reader);
+    } catch (error) {
+      throw this.#reported(error);
+    }
   }
 
   #reported(error: unknown): unknown {

@@ -162,6 +162,11 @@ export class Connection {
     return !this.#closing && this.#output.waitingBytes < this.#options.limits.socketBytesMax;
   }
 
+  /** Bytes that were written, and that the system hasn't taken yet. */
+  get waitingBytes(): number {
+    return this.#output.waitingBytes;
+  }
+
   get closing(): boolean {
     return this.#closing;
   }

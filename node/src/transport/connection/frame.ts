@@ -37,7 +37,8 @@ export type FrameType =
   | "snapshotResult"
   | "query"
   | "queryResponse"
-  | "queryError";
+  | "queryError"
+  | "shardCalls";
 
 const types = codeTable<FrameType>("frame type", {
   ping: 1,
@@ -61,6 +62,7 @@ const types = codeTable<FrameType>("frame type", {
   query: 24,
   queryResponse: 25,
   queryError: 26,
+  shardCalls: 27,
 });
 
 /** u32 length of all that follows it. */

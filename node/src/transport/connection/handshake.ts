@@ -30,9 +30,10 @@ export const SECRET_BYTES_MIN = 32;
 
 /**
  * What a connection is for: messages of all kinds, one snapshot, one query, or the messages that
- * must not wait behind large ones. A trial only shows that a connection could be made.
+ * must not wait behind large ones. A trial only shows that a connection could be made. A shard
+ * connection carries the calls of a router, which may belong to another Raft group.
  */
-export type Purpose = "messages" | "snapshot" | "urgent" | "trial" | "query";
+export type Purpose = "messages" | "snapshot" | "urgent" | "trial" | "query" | "shard";
 
 /** Why a connection was rejected before its first frame; each has a counter. */
 export type RejectionReason =
@@ -131,8 +132,9 @@ const purposes = codeTable<Purpose>("purpose", {
   urgent: 3,
   trial: 4,
   query: 5,
+  shard: 6,
 });
-const PURPOSE_MAX = 5;
+const PURPOSE_MAX = 6;
 const WAIT: HandshakeStep = { type: "wait" };
 const NOTHING = new Uint8Array(0);
 
@@ -265,9 +267,12 @@ export class AcceptHandshake implements Handshake {
     const from = readNode(reader);
     const to = readNode(reader);
     if (from.id < 1 || from.group !== RAFT_GROUP) return rejected("badHello");
-    if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return rejected("wrongNode");
-    if (from.id === this.#options.self) return rejected("ownId");
-    if (to.incarnation !== this.#options.incarnation) return rejected("wrongIncarnation");
+    // A router addresses the shard, and its own ID means nothing here.
+    if (purposes.decode(purpose) !== "shard") {
+      if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return rejected("wrongNode");
+      if (from.id === this.#options.self) return rejected("ownId");
+      if (to.incarnation !== this.#options.incarnation) return rejected("wrongIncarnation");
+    }
     this.#claim = {
       peer: toNodeId(from.id),
       incarnation: from.incarnation,

@@ -8,7 +8,7 @@
  *
  * The service must not assume that the replica is in this process. So every method is asynchronous,
  * and arguments and results are plain data that `structuredClone` can copy. Values are encrypted on
- * both sides of the port. Administration of this node has its own port (admin/port.ts).
+ * both sides of the port. Administration of this node has its own port (service/admin/).
  */
 import type {
   Command,
@@ -17,18 +17,16 @@ import type {
   IdempotencyRecord,
   KvRecord,
   Revision,
-} from "../../kv/index.ts";
-import type { LogIndex } from "../../raft/index.ts";
+} from "../kv/index.ts";
+import type { LeaseQuery, StateSummary } from "./ports.ts";
 import type {
   EventsResult,
   GetResult,
   HistoryWindow,
-  LeaseQuery,
   LeaseRow,
   ScanRequest,
   ScanResult,
-  StateSummary,
-} from "../../replica/index.ts";
+} from "./state-reader.ts";
 
 /** Allows a read to use the replica's state without asking the leader (etcd's "serializable"). */
 export interface StaleLimit {
@@ -42,6 +40,11 @@ export interface Consistency {
   readonly revision: number | null;
   /** null: the read is linearizable. */
   readonly stale: StaleLimit | null;
+  /**
+   * For a read of one key: its revision must also be current for the directory of that name, which
+   * may be on other shards. Kubernetes gets a resource's revision by reading such a key.
+   */
+  readonly coversDirectory?: boolean;
 }
 
 /**
@@ -99,10 +102,9 @@ export interface ReplicaPort {
    * Waits until the replica has applied every write that was acknowledged before the call
    * (ReadIndex, Raft dissertation §6.4).
    *
-   * @returns the read index
    * @throws ReplicaError NO_LEADER, OVERLOADED, DEADLINE_EXCEEDED, SHUTTING_DOWN, CORRUPT, REMOVED
    */
-  readBarrier(deadlineMs: number): Promise<LogIndex>;
+  readBarrier(deadlineMs: number): Promise<unknown>;
 
   /**
    * Waits until the state is current enough for a read. It skips the read barrier if the revision

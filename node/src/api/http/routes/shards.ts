@@ -1,0 +1,50 @@
+/** Shards: their status, their configuration, and moves between them. */
+import {
+  moveRequestSchema,
+  shardingRequestSchema,
+  shardsResponseSchema,
+} from "@kvcluster/protocol";
+import { jsonResponse, type Route, route } from "../route.ts";
+
+const response = { 200: shardsResponseSchema };
+
+export const shardRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    url: "/v1/shards",
+    access: "admin",
+    mutates: false,
+    schema: { summary: "List the shards, their ranges and the running move", response },
+    handler: async ({ caller, service }) => jsonResponse(await service.sharding.status(caller)),
+  }),
+  route({
+    method: "PUT",
+    url: "/v1/shards",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Declare the shards and prefixes. The data moves in the background",
+      body: shardingRequestSchema,
+      response,
+    },
+    handler: async ({ caller, service, body }) =>
+      jsonResponse(await service.sharding.configure(caller, body)),
+  }),
+  route({
+    method: "POST",
+    url: "/v1/shards/move",
+    access: "admin",
+    mutates: true,
+    schema: { summary: "Start to move a prefix to a shard", body: moveRequestSchema, response },
+    handler: async ({ caller, service, body }) =>
+      jsonResponse(await service.sharding.move(caller, body)),
+  }),
+  route({
+    method: "DELETE",
+    url: "/v1/shards/move",
+    access: "admin",
+    mutates: true,
+    schema: { summary: "Cancel the running move", response },
+    handler: async ({ caller, service }) => jsonResponse(await service.sharding.cancel(caller)),
+  }),
+];

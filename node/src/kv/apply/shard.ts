@@ -1,0 +1,249 @@
+/**
+ * Applies the steps of sharding (docs/internals/sharding.md). A step fails with CONFLICT unless the
+ * state is the one that it expects, so a duplicate, or a step of a deposed leader, does no harm.
+ */
+import { valueBytes } from "../codec/record.ts";
+import { isSealedForNow } from "../reencryption.ts";
+import { firstShardState, isSharded, owns, revisionAfter } from "../shard/fence.ts";
+import {
+  byStart,
+  clip,
+  encloses,
+  fromBound,
+  hasKey,
+  overlaps,
+  subtract,
+  toBound,
+} from "../shard/intervals.ts";
+import type { ShardState, Tenure } from "../shard/types.ts";
+import { type CommandResult, type ShardStep, type StoredRecord, toRevision } from "../types.ts";
+import { applyGuestEnd, applyWidening, hostGuest } from "./lease.ts";
+import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
+
+/** How long the balancer leaves a range alone after it, or an administrator, has placed it. */
+const REST_MS = 3_600_000;
+const PURGED_KEYS_MAX = 1024;
+
+interface Context {
+  readonly view: StateView;
+  readonly sink: EffectSink;
+  readonly state: ShardState;
+}
+
+type Step<Type extends ShardStep["type"]> = Extract<ShardStep, { readonly type: Type }>;
+/** What a step changes. null: it conflicts with the state. */
+type Changed = Partial<ShardState> | null;
+
+export function applyShardStep(view: StateView, sink: EffectSink, step: ShardStep): CommandResult {
+  const state = view.settings.sharding ?? stateBefore(view, step);
+  if (state === null) return failed(view, "CONFLICT");
+  if (step.type === "widenLease") return applyWidening(view, sink, step);
+  if (step.type === "endGuest") return applyGuestEnd(view, sink, step);
+  const context = { view, sink, state };
+  if (step.type === "advance") advance(context, step.revision);
+  else {
+    const changed = change(context, step);
+    if (changed === null) return failed(view, "CONFLICT");
+    sink.changeSettings({ ...view.settings, sharding: { ...state, ...changed } });
+  }
+  return { type: "settings", revision: view.revision };
+}
+
+/** Only a cluster that was never written can become a further shard. */
+function stateBefore(view: StateView, step: ShardStep): ShardState | null {
+  if (step.type !== "configure") return null;
+  if (step.shard > 0 && (view.revision > 1 || view.leases > 0)) return null;
+  return firstShardState(step.shard, {
+    ...step.map,
+    version: 0,
+    shards: step.map.shards.slice(0, 1),
+  });
+}
+
+function change(
+  context: Context,
+  step: Exclude<ShardStep, Step<"advance" | "widenLease" | "endGuest">>,
+): Changed {
+  const { state, view } = context;
+  switch (step.type) {
+    case "configure":
+      return configure(context, step);
+    case "forget":
+      return forget(context, step);
+    case "begin":
+      return begin(context, step);
+    case "copy":
+      return copy(context, step);
+    case "freeze":
+      return freeze(context, step);
+    case "thaw":
+      return state.frozen?.revision === step.revision ? { frozen: null } : null;
+    case "cancel":
+      if (step.move <= state.decided.move) return null;
+      return { frozen: null, decided: { move: step.move, until: null, atMs: view.timestampMs } };
+    case "release":
+      return release(context, step);
+    case "adopt":
+      return adopt(context, step);
+    case "discard":
+      return discard(context, step);
+    case "purge":
+      return purge(context, step);
+  }
+}
+
+function advance({ view, sink }: Context, revision: number): void {
+  if (revision > view.revision) sink.skipTo(toRevision(revision), { keepsHistory: true });
+}
+
+/** Advances to a revision that is above `revision` and has no event on any shard. */
+function advancePast(context: Context, revision: number): number {
+  const { view } = context;
+  advance(context, revisionAfter(view.settings, Math.max(view.revision, revision)));
+  return view.revision;
+}
+
+/** On shard 0, this is a compare-and-swap. The others take any newer map of their store. */
+function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
+  const { version, shards } = state.map;
+  const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
+  const isSameStore = shard === 0 || map.shards[0]?.clusterId === shards[0]?.clusterId;
+  if (shard !== state.shard || !isNext || !isSameStore) return null;
+  return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
+}
+
+/** The tenures that remain if the history before `floor` is gone. Neighbors become one. */
+export function tenuresFrom(
+  state: ShardState,
+  floor: number,
+  nowMs: number,
+): Pick<ShardState, "owned" | "past"> {
+  const isSettled = (one: Tenure): boolean => one.since <= floor && one.restsUntilMs <= nowMs;
+  const owned: Tenure[] = [];
+  for (const one of state.owned) {
+    const last = owned.at(-1);
+    if (last?.end === one.start && isSettled(last) && isSettled(one)) {
+      owned[owned.length - 1] = { ...last, end: one.end, since: Math.max(last.since, one.since) };
+    } else owned.push(one);
+  }
+  return { owned, past: state.past.filter((one) => one.until > floor || one.purgedAt === null) };
+}
+
+function forget(context: Context, { revision }: Step<"forget">): Changed {
+  const { view, sink, state } = context;
+  const floor = toRevision(Math.max(state.floor, revision));
+  advance(context, floor);
+  if (floor > view.compactRevision) sink.compact(floor);
+  return { floor, ...tenuresFrom(state, floor, view.timestampMs) };
+}
+
+function begin({ state }: Context, { move }: Step<"begin">): Changed {
+  if (move.id <= state.begun || state.incoming !== null) return null;
+  if (state.garbage.length > 0 || state.owned.some((one) => overlaps(one, move))) return null;
+  const cursor = { key: move.start, revision: 0, sub: 0, record: 0, isCaughtUp: false };
+  return { begun: move.id, incoming: { move, steps: 0, cursor, keys: 0, bytes: 0 } };
+}
+
+function bytesOf(key: Uint8Array, record: StoredRecord | undefined): number {
+  return record === undefined ? 0 : key.length + valueBytes(record);
+}
+
+function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
+  const { view, sink, state } = context;
+  const { incoming } = state;
+  if (incoming?.move.id !== move || incoming.steps !== steps) return null;
+  const { changes, records, cursor } = batch;
+  const isValid = changes.every(
+    ({ key, version, value }) =>
+      hasKey(incoming.move, toBound(key)) &&
+      (version === 0 || isSealedForNow(view.settings, value)),
+  );
+  if (!isValid) return null;
+  // No record may be newer than the state, nor than the tombstone that a later step gives it.
+  if (changes.length > 0)
+    advancePast(
+      context,
+      changes.reduce((most, one) => Math.max(most, one.modRevision), 0),
+    );
+  let { keys, bytes } = incoming;
+  for (const { key, ...fields } of changes) {
+    const record = fields.version === 0 ? undefined : fields;
+    const previous = view.get(key);
+    if (record?.modRevision === previous?.modRevision) continue;
+    hostGuest(view, sink, fields.lease);
+    sink.load(key, record, previous);
+    keys += Number(record !== undefined) - Number(previous !== undefined);
+    bytes += bytesOf(key, record) - bytesOf(key, previous);
+  }
+  for (const record of records) {
+    if (view.recordOf(record) === null) sink.remember(record, record.result);
+  }
+  // A re-encryption may have changed the size of a value in between.
+  return { incoming: { ...incoming, steps: steps + 1, cursor, keys, bytes: Math.max(0, bytes) } };
+}
+
+function freeze(context: Context, { move }: Step<"freeze">): Changed {
+  const { state } = context;
+  if (move.id <= state.decided.move || state.frozen !== null || !owns(state, move)) return null;
+  return { frozen: { start: move.start, end: move.end, revision: advancePast(context, 0) } };
+}
+
+/** The commit point of a move. */
+function release(context: Context, step: Step<"release">): Changed {
+  const { view, state } = context;
+  const { move, copiedRevision, targetRevision, size } = step;
+  const { frozen } = state;
+  if (move.id <= state.decided.move || frozen === null || !encloses(frozen, move)) return null;
+  if (copiedRevision < frozen.revision) return null;
+  // Not the revision of the freeze: this shard has served reads since then.
+  const until = advancePast(context, targetRevision);
+  const ending = { move: move.id, until, target: move.to, purgedAt: null };
+  return {
+    frozen: null,
+    decided: { move: move.id, until, atMs: view.timestampMs },
+    owned: subtract(state.owned, move),
+    past: [...state.past, ...clip(state.owned, move).map((one) => ({ ...one, ...ending }))],
+    garbage: [...state.garbage, { start: move.start, end: move.end, move: move.id, ...size }],
+  };
+}
+
+function adopt(context: Context, { move, until }: Step<"adopt">): Changed {
+  const { view, state } = context;
+  if (state.incoming?.move.id !== move) return null;
+  const { start, end, from, reason } = state.incoming.move;
+  advance(context, until);
+  const rests = reason === "manual" || reason === "bytes" || reason === "requests";
+  const restsUntilMs = rests ? view.timestampMs + REST_MS : 0;
+  const owned = [...state.owned, { start, end, since: until, source: from, restsUntilMs }];
+  return { incoming: null, adopted: move, owned: owned.sort(byStart), splitAt: view.revision };
+}
+
+function discard({ state }: Context, { move }: Step<"discard">): Changed {
+  if (state.incoming?.move.id !== move) return null;
+  const { keys, bytes, move: range } = state.incoming;
+  const copied = { start: range.start, end: range.end, move, keys, bytes };
+  return { incoming: null, garbage: [...state.garbage, copied] };
+}
+
+/** These are ordinary deletions, so the past stays readable. The fence hides their events. */
+function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed {
+  const [garbage, ...rest] = state.garbage;
+  if (garbage?.move !== move) return null;
+  const revision = nextRevision(view);
+  let [keys, bytes] = [0, 0];
+  for (const { key, record } of view.range(fromBound(garbage.start), fromBound(garbage.end))) {
+    if (keys === PURGED_KEYS_MAX) {
+      const left = {
+        keys: Math.max(0, garbage.keys - keys),
+        bytes: Math.max(0, garbage.bytes - bytes),
+      };
+      return { garbage: [{ ...garbage, start: toBound(key), ...left }, ...rest] };
+    }
+    sink.delete(key, revision, record);
+    keys += 1;
+    bytes += bytesOf(key, record);
+  }
+  const purgedAt = view.revision;
+  const past = state.past.map((one) => (one.move === move ? { ...one, purgedAt } : one));
+  return { garbage: rest, past, splitAt: purgedAt };
+}

@@ -1,0 +1,115 @@
+/** The binary formats of a shard's state and of the steps that change it. */
+import {
+  big64,
+  type Format,
+  flag,
+  list,
+  oneOf,
+  or,
+  struct,
+  text,
+  u8,
+  u64,
+  union,
+} from "../../codec/index.ts";
+import type {
+  CopyCursor,
+  Interval,
+  Move,
+  ShardMap,
+  ShardMember,
+  ShardState,
+  Size,
+} from "../shard/types.ts";
+import type { CopiedBatch, ShardStep } from "../types.ts";
+import { idempotencyRecordFormat } from "./idempotency.ts";
+import { changeFormat } from "./import.ts";
+
+const interval = { start: text, end: text };
+const size = { keys: u64, bytes: u64 };
+const tenure = { ...interval, since: u64, source: u8, restsUntilMs: u64 };
+
+export const intervalFormat: Format<Interval> = struct(interval);
+export const memberFormat: Format<ShardMember> = struct({ name: text, peerAddress: text });
+export const cursorFormat: Format<CopyCursor> = struct({
+  key: text,
+  revision: u64,
+  sub: u64,
+  record: u64,
+  isCaughtUp: flag,
+});
+export const copiedBatchFormat: Format<CopiedBatch> = struct({
+  cursor: cursorFormat,
+  changes: list(changeFormat),
+  records: list(idempotencyRecordFormat),
+});
+
+const move = struct<Move>({
+  ...interval,
+  id: u64,
+  from: u8,
+  to: u8,
+  reason: oneOf(["manual", "fill", "drain", "gather", "bytes", "requests"]),
+  size: struct<Size>(size),
+  startedAtMs: u64,
+});
+
+const map = struct<ShardMap>({
+  version: u64,
+  shards: list(
+    struct({
+      clusterId: text,
+      members: list(memberFormat),
+      phase: oneOf(["filling", "active", "draining"]),
+    }),
+  ),
+  prefixes: list(text),
+  wantedPrefixes: list(text),
+  balances: flag,
+  retainMs: u64,
+  goal: or(struct<NonNullable<ShardMap["goal"]>>({ ...interval, to: u8 }), null),
+  move: or(move, null),
+  cancelReason: text,
+  last: or(struct<NonNullable<ShardMap["last"]>>({ move, cancelReason: text }), null),
+});
+
+export const shardStateFormat: Format<ShardState> = struct({
+  shard: u8,
+  map,
+  owned: list(struct(tenure)),
+  past: list(struct({ ...tenure, move: u64, until: u64, target: u8, purgedAt: or(u64, null) })),
+  floor: u64,
+  frozen: or(struct<NonNullable<ShardState["frozen"]>>({ ...interval, revision: u64 }), null),
+  decided: struct({ move: u64, until: or(u64, null), atMs: u64 }),
+  incoming: or(
+    struct<NonNullable<ShardState["incoming"]>>({
+      ...size,
+      move,
+      steps: u64,
+      cursor: cursorFormat,
+    }),
+    null,
+  ),
+  begun: u64,
+  adopted: u64,
+  garbage: list(struct({ ...interval, ...size, move: u64 })),
+  splitAt: u64,
+  shardedAt: u64,
+});
+
+export const shardStepFormat: Format<ShardStep> = union({
+  configure: { shard: u8, map },
+  advance: { revision: u64 },
+  forget: { revision: u64 },
+  begin: { move },
+  copy: { move: u64, steps: u64, batch: copiedBatchFormat },
+  freeze: { move },
+  thaw: { revision: u64 },
+  cancel: { move: u64 },
+  release: { move, copiedRevision: u64, targetRevision: u64, size: struct<Size>(size) },
+  adopt: { move: u64, until: u64 },
+  discard: { move: u64 },
+  purge: { move: u64 },
+  widenLease: { lease: big64, span: intervalFormat },
+  endGuest: { lease: big64, grantedAt: u64 },
+});

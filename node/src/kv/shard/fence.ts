@@ -1,0 +1,99 @@
+/**
+ * The fence: which keys a shard may write, and at which revisions it may read them. It depends only
+ * on the shard's own state, so a router with outdated knowledge gets a rejection, never wrong data.
+ */
+import { type ClusterSettings, type Revision, toRevision } from "../types.ts";
+import { ALL_KEYS, covers, findInterval, hasKey, overlaps } from "./intervals.ts";
+import type { Interval, ShardMap, ShardState } from "./types.ts";
+
+/** Shard n writes only at revisions with the remainder n, so no two shards use the same one. */
+export const SHARDS_MAX = 16;
+
+/** The state of a shard that joins a store. Shard 0 starts with all keys. */
+export function firstShardState(shard: number, map: ShardMap): ShardState {
+  return {
+    shard,
+    map,
+    owned: shard === 0 ? [{ ...ALL_KEYS, since: 0, source: 0, restsUntilMs: 0 }] : [],
+    past: [],
+    floor: 0,
+    frozen: null,
+    decided: { move: 0, until: null, atMs: 0 },
+    incoming: null,
+    begun: 0,
+    adopted: 0,
+    garbage: [],
+    splitAt: 0,
+    shardedAt: 0,
+  };
+}
+
+/** Whether keys can be on other shards. */
+export function isSharded(state: ShardState | undefined): boolean {
+  return state !== undefined && (state.shard > 0 || state.map.shards.length > 1);
+}
+
+/** The distance between the revisions of a shard's consecutive writes. */
+export function revisionStride({ sharding }: ClusterSettings): number {
+  return isSharded(sharding) ? SHARDS_MAX : 1;
+}
+
+/** The first revision after `revision` that this shard may write at. */
+export function revisionAfter({ sharding }: ClusterSettings, revision: number): Revision {
+  if (sharding === undefined || !isSharded(sharding)) return toRevision(revision + 1);
+  return toRevision(
+    revision + SHARDS_MAX - ((revision + SHARDS_MAX - sharding.shard) % SHARDS_MAX),
+  );
+}
+
+export function owns({ owned }: ShardState, { start, end }: Interval): boolean {
+  for (let key = start; key < end; ) {
+    const tenure = findInterval(owned, key);
+    if (tenure === undefined) return false;
+    key = tenure.end;
+  }
+  return true;
+}
+
+export function acceptsWrites(state: ShardState, interval: Interval): boolean {
+  return owns(state, interval) && !(state.frozen !== null && overlaps(state.frozen, interval));
+}
+
+/** Whether a move depends on the key as it is, so that not even a lease's end may delete it. */
+export function isHeldByMove({ frozen, incoming }: ShardState, key: string): boolean {
+  return (
+    (frozen !== null && hasKey(frozen, key)) || (incoming !== null && hasKey(incoming.move, key))
+  );
+}
+
+/** False for the deletions with which a shard removes records that it doesn't own. */
+export function isVisibleEvent(
+  { owned, past }: ShardState,
+  key: string,
+  revision: number,
+): boolean {
+  if (revision > (findInterval(owned, key)?.since ?? revision)) return true;
+  return past.some((one) => one.since < revision && revision < one.until && hasKey(one, key));
+}
+
+/**
+ * Returns the revision after which a historical read must ignore all rows, because they may belong
+ * to a later tenure. It's infinite if there can be none.
+ *
+ * @returns null if this shard can't serve the interval at the revision in one read
+ */
+export function readCeiling(
+  state: ShardState,
+  interval: Interval,
+  revision: number,
+): number | null {
+  const isRead = (one: Interval & { readonly since: number }): boolean =>
+    one.since <= revision && overlaps(one, interval);
+  const tenures = [
+    ...state.owned.filter(isRead).map((one) => ({ ...one, purgedAt: null })),
+    ...state.past.filter((one) => revision <= one.until && isRead(one)),
+  ];
+  const purgedAt = tenures[0]?.purgedAt ?? null;
+  if (!covers(tenures, interval) || tenures.some((one) => one.purgedAt !== purgedAt)) return null;
+  return purgedAt ?? Number.POSITIVE_INFINITY;
+}

@@ -1,0 +1,117 @@
+/**
+ * Intervals of the key space. Their bounds are strings with one character per byte, which sort like
+ * the keys and can be compared with `<`.
+ */
+import type { KeySpan } from "../types.ts";
+import type { Interval } from "./types.ts";
+
+/** Sorts after every key. */
+export const LAST = "\u0100";
+export const ALL_KEYS: Interval = { start: "", end: LAST };
+
+export function toBound(key: Uint8Array): string {
+  return Reflect.apply(String.fromCharCode, null, key);
+}
+
+/** The inverse of `toBound`. `LAST` becomes the empty end of a `KeySpan`. */
+export function fromBound(bound: string): Uint8Array {
+  return Uint8Array.from(bound === LAST ? "" : bound, (character) => character.charCodeAt(0));
+}
+
+/** The interval that has only this key. */
+export function keyInterval(key: string): Interval {
+  return { start: key, end: `${key}\0` };
+}
+
+export function prefixInterval(prefix: string): Interval {
+  let last = prefix.length - 1;
+  while (prefix[last] === "\xff") last -= 1;
+  if (last < 0) return { start: prefix, end: LAST };
+  const end = prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+  return { start: prefix, end };
+}
+
+export function toInterval({ start, end }: KeySpan): Interval {
+  const first = toBound(start);
+  return end === null ? keyInterval(first) : { start: first, end: toBound(end) || LAST };
+}
+
+export function hasKeys({ start, end }: Interval): boolean {
+  return start < end;
+}
+
+export function hasKey({ start, end }: Interval, key: string): boolean {
+  return start <= key && key < end;
+}
+
+export function encloses(outer: Interval, inner: Interval): boolean {
+  return outer.start <= inner.start && inner.end <= outer.end;
+}
+
+export function overlaps(one: Interval, other: Interval): boolean {
+  return one.start < other.end && other.start < one.end;
+}
+
+function lower(one: string, other: string): string {
+  if (one < other) return one;
+  return other;
+}
+
+function higher(one: string, other: string): string {
+  if (one > other) return one;
+  return other;
+}
+
+/** The smallest interval that encloses both. */
+export function hull(one: Interval, other: Interval): Interval {
+  return {
+    start: lower(one.start, other.start),
+    end: higher(one.end, other.end),
+  };
+}
+
+/** The parts of `intervals` within `bounds`. They keep their other fields. */
+export function clip<T extends Interval>(intervals: readonly T[], bounds: Interval): readonly T[] {
+  return intervals
+    .filter((one) => overlaps(one, bounds))
+    .map((one) => ({
+      ...one,
+      start: higher(one.start, bounds.start),
+      end: lower(one.end, bounds.end),
+    }))
+    .filter(hasKeys);
+}
+
+/** The parts of `intervals` outside `hole`. */
+export function subtract<T extends Interval>(
+  intervals: readonly T[],
+  hole: Interval,
+): readonly T[] {
+  return [
+    ...clip(intervals, { start: "", end: hole.start }),
+    ...clip(intervals, { start: hole.end, end: LAST }),
+  ];
+}
+
+export function byStart(one: Interval, other: Interval): number {
+  return Number(one.start > other.start) - Number(one.start < other.start);
+}
+
+/** Whether every key of `wanted` is in one of `intervals`, which may be in any order. */
+export function covers(intervals: readonly Interval[], wanted: Interval): boolean {
+  let reached = wanted.start;
+  for (const one of intervals.toSorted(byStart)) if (hasKey(one, reached)) reached = one.end;
+  return reached >= wanted.end;
+}
+
+/** Finds the interval with a key. @param sorted disjoint intervals, in order */
+export function findInterval<T extends Interval>(sorted: readonly T[], key: string): T | undefined {
+  for (let low = 0, high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const one = sorted[middle];
+    if (one === undefined || hasKey(one, key)) return one;
+    if (key < one.start) high = middle;
+    else low = middle + 1;
+  }
+  return undefined;
+}

@@ -1,0 +1,223 @@
+/** The administration of shards. shards/admin.ts checks and executes the changes. */
+import {
+  type KeyBounds,
+  type MoveRequest,
+  type MoveStatus,
+  SHARD_RETAIN_MS_DEFAULT,
+  type ShardingRequest,
+  type ShardRange,
+  type ShardsResponse,
+  type ShardUsage,
+} from "@kvcluster/protocol";
+import {
+  ALL_KEYS,
+  byStart,
+  fromBound,
+  type Interval,
+  LAST,
+  type Move,
+  toBound,
+} from "../../kv/index.ts";
+import {
+  findHotspots,
+  hasNewPrefixes,
+  isSettled,
+  loadIn,
+  type Shards,
+  type Survey,
+  sizeIn,
+  stateOf,
+  survey,
+  type Topology,
+  tolerate,
+} from "../../shards/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { Caller, Gate } from "../gate.ts";
+import { keyToJson } from "../kv/keys.ts";
+
+/** How long the status waits for a shard, before it shows what this node last knew. */
+const REFRESH_MS = 1000;
+
+/** Every call needs the `admin` verb. Changes can throw SHARDING_INVALID or SHARDING_CONFLICT. */
+export class Sharding {
+  readonly #gate: Gate;
+
+  constructor(gate: Gate) {
+    this.#gate = gate;
+  }
+
+  /** Describes the shards. It also works while some are down, and on an unsharded store. */
+  async status(caller: Caller): Promise<ShardsResponse> {
+    const topology = this.#gate.shardsForAdmin(caller)?.topology;
+    if (topology === undefined) return this.#unsharded(caller);
+    const refresh = () => {
+      const deadline = topology.deadline(REFRESH_MS);
+      const shards = new Set([topology.home, ...topology.shards]);
+      return Promise.all(Array.from(shards, (one) => one.readBarrier(deadline).catch(tolerate)));
+    };
+    await refresh();
+    if (topology.map.version === 0) return this.#unsharded(caller);
+    // The ranges are read after the map, so they include every move that it reports as ended.
+    const { map, shards } = topology;
+    const move = map.move && describeRunning(topology, map.move);
+    const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
+    const isComplete = surveys.every(({ isCurrent }) => isCurrent);
+    const hotspots = isComplete ? findHotspots({ map, surveys, nowMs: Date.now() }) : [];
+    return {
+      prefixes: map.prefixes.map(toText),
+      pendingPrefixes: hasNewPrefixes(map) ? map.wantedPrefixes.map(toText) : null,
+      balance: map.balances,
+      settled: isSettled(map),
+      shards: shards.map(({ number, clusterId, isDown, leader, position }) => ({
+        number,
+        clusterId,
+        members: map.shards[number]?.members ?? [],
+        phase: map.shards[number]?.phase ?? "active",
+        available: !isDown,
+        leader,
+        revision: position.revision,
+        ...usageIn(surveys[number] ?? { chunks: [], load: [] }, ALL_KEYS),
+        freeBytes: surveys[number]?.freeBytes ?? 0,
+      })),
+      ranges: rangesOf(surveys),
+      requested: map.goal && { ...toBounds(map.goal), shard: map.goal.to },
+      move,
+      lastMove: map.last && describeEnded(map.last.move, map.last.cancelReason),
+      hotspots: hotspots.map(({ partition, ...rest }) => ({
+        ...rest,
+        partition: partition.isDefault ? null : toBounds(partition).start,
+      })),
+    };
+  }
+
+  /** Declares the shards and prefixes. Repeating a request changes nothing. */
+  configure(caller: Caller, request: ShardingRequest): Promise<ShardsResponse> {
+    const { shards, prefixes, balance = true, retainMs = SHARD_RETAIN_MS_DEFAULT } = request;
+    const bounds = prefixes.map((prefix) => toBound(Buffer.from(prefix)));
+    const spec = { shards, prefixes: bounds, balances: balance, retainMs };
+    const about = { prefixes, shards: shards.length + 1 };
+    return this.#change(caller, { action: "configureShards", about }, ({ admin }) =>
+      admin.configure(spec, caller.deadlineMs),
+    );
+  }
+
+  /** Starts to move a prefix. It has arrived, or was canceled, when `requested` is null again. */
+  move(caller: Caller, { prefix, shard }: MoveRequest): Promise<ShardsResponse> {
+    return this.#change(caller, { action: "moveRange", about: { prefix, shard } }, ({ admin }) =>
+      admin.move(Buffer.from(prefix), shard, caller.deadlineMs),
+    );
+  }
+
+  /** Cancels the requested and the running move. */
+  cancel(caller: Caller): Promise<ShardsResponse> {
+    return this.#change(caller, { action: "cancelMove", about: {} }, ({ admin }) =>
+      admin.cancel(caller.deadlineMs),
+    );
+  }
+
+  async #change(
+    caller: Caller,
+    entry: { readonly action: string; readonly about: object },
+    act: (shards: Shards) => Promise<void>,
+  ): Promise<ShardsResponse> {
+    const shards = this.#gate.shardsForAdmin(caller);
+    if (shards === null) {
+      const remedy = "restart its nodes with sharding.shard=0, or locally run SHARDS=3 make run";
+      throw new ApiError("SHARDING_CONFLICT", `this store isn't set up for sharding: ${remedy}`);
+    }
+    await this.#gate.recordDelegated(caller, { entry, act: () => act(shards) });
+    return await this.status(caller);
+  }
+
+  /** Without a map there's no survey, so the bytes are those on disk. */
+  #unsharded(caller: Caller): ShardsResponse {
+    const { clusterId, leaderId, revision, stateBytes } = this.#gate.positionFor(caller);
+    const { raft, state } = this.#gate.replicaForAdmin(caller).status();
+    const { members } = raft.configuration;
+    const usage = { keys: state.keys, bytes: stateBytes, requestsPerSecond: 0 };
+    const leader = members.find(({ id }) => id === leaderId)?.name ?? null;
+    const address = {
+      clusterId,
+      members: members.map(({ name, peerAddress }) => ({ name, peerAddress })),
+    };
+    const health = { available: leader !== null, leader, revision, freeBytes: 0 };
+    return {
+      prefixes: [],
+      pendingPrefixes: null,
+      balance: false,
+      settled: true,
+      shards: [{ number: 0, phase: "active", ...address, ...health, ...usage }],
+      ranges: [{ ...toBounds(ALL_KEYS), shard: 0, ...usage }],
+      requested: null,
+      move: null,
+      lastMove: null,
+      hotspots: [],
+    };
+  }
+}
+
+function toText(prefix: string): string {
+  return Buffer.from(fromBound(prefix)).toString();
+}
+
+function toBounds({ start, end }: Interval): KeyBounds {
+  return {
+    start: keyToJson(fromBound(start)),
+    end: end === LAST ? null : keyToJson(fromBound(end)),
+  };
+}
+
+function usageIn(shard: Pick<Survey, "chunks" | "load">, interval: Interval): ShardUsage {
+  return { ...sizeIn(shard, interval), requestsPerSecond: Math.round(loadIn(shard, interval)) };
+}
+
+/** Adjacent tenures of a shard are one range to a user. */
+function rangesOf(surveys: readonly Survey[]): readonly ShardRange[] {
+  const ranges: { start: string; end: string; owner: Survey }[] = [];
+  for (const owner of surveys) {
+    for (const { start, end } of owner.owned) {
+      const last = ranges.at(-1);
+      if (last?.owner === owner && last.end === start) last.end = end;
+      else ranges.push({ start, end, owner });
+    }
+  }
+  return ranges
+    .sort(byStart)
+    .map((one) => ({ ...toBounds(one), shard: one.owner.shard, ...usageIn(one.owner, one) }));
+}
+
+function describeEnded(move: Move, cancelReason: string): MoveStatus {
+  const { id, from, to, reason, size, startedAtMs } = move;
+  const isCanceled = cancelReason !== "";
+  return {
+    id,
+    ...toBounds(move),
+    from,
+    to,
+    reason,
+    phase: isCanceled ? "canceled" : "finished",
+    copiedBytes: isCanceled ? 0 : size.bytes,
+    totalBytes: size.bytes,
+    startedAt: new Date(startedAtMs).toISOString(),
+    cancelReason,
+  };
+}
+
+function describeRunning({ shards, map }: Topology, move: Move): MoveStatus {
+  const [source, target] = [move.from, move.to].map((at) => shards[at] && stateOf(shards[at]));
+  const done = describeEnded(move, "");
+  if (target?.adopted === move.id) return { ...done, phase: "purging" };
+  if (source?.decided.move === move.id && source.decided.until !== null)
+    return { ...done, phase: "switching" };
+  const copiedBytes = target?.incoming?.bytes ?? 0;
+  const { cancelReason } = map;
+  const phase = source?.frozen ? "switching" : "copying";
+  const totalBytes = Math.max(copiedBytes, done.totalBytes);
+  return {
+    ...done,
+    phase: cancelReason === "" ? phase : "canceling",
+    copiedBytes,
+    totalBytes,
+    cancelReason,
+  };
+}

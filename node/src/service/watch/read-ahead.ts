@@ -1,0 +1,68 @@
+/**
+ * Reads the values of a page's changes from other shards, many with one call. A watch encodes its
+ * events one by one, so without this, each would take a round trip.
+ */
+import { LRUCache } from "lru-cache";
+import { type Revision, toRevision } from "../../kv/index.ts";
+import type { GetResult } from "../../replica/index.ts";
+import type { Shards } from "../../shards/index.ts";
+import { type Change, toOrder } from "./changes.ts";
+
+const READS_MAX = 128;
+const CACHE_BYTES_MAX = 4 * 1024 * 1024;
+/** The heap of a cached result without its key and value. */
+const RESULT_BYTES = 512;
+
+export class ValueReadAhead {
+  readonly #reads: Shards["reads"];
+  /** The page in which a watch last got a change. */
+  readonly #pages = new WeakMap<Change, WeakRef<readonly Change[]>>();
+  readonly #loading = new Map<string, Promise<GetResult>>();
+  readonly #results = new LRUCache<string, GetResult>({
+    maxSize: CACHE_BYTES_MAX,
+    sizeCalculation: (result, name) =>
+      RESULT_BYTES + name.length + (result.type === "found" ? result.record.value.length : 0),
+  });
+
+  constructor(reads: Shards["reads"]) {
+    this.#reads = reads;
+  }
+
+  /** A watch is about to read the values of these changes, in order. */
+  expect(page: readonly Change[]): void {
+    if (page.length < 2) return;
+    const reference = new WeakRef(page);
+    for (const change of page) this.#pages.set(change, reference);
+  }
+
+  /** See `ChangePorts.read`. */
+  async read(change: Change, revision: Revision): Promise<GetResult> {
+    const name = `${revision} ${change.order}`;
+    const known = this.#results.get(name) ?? this.#loading.get(name);
+    if (known !== undefined) return await known;
+    const loading = this.#load(change, revision).finally(() => this.#loading.delete(name));
+    this.#loading.set(name, loading);
+    return await loading;
+  }
+
+  async #load(change: Change, revision: Revision): Promise<GetResult> {
+    const page = this.#pages.get(change)?.deref() ?? [];
+    const next = page.indexOf(change) + 1;
+    const back = change.revision - revision;
+    const own = { key: change.key, revision };
+    const ahead = page
+      .slice(next, next + READS_MAX)
+      .filter((one) => (back === 0 ? one.type === "put" : !one.created))
+      .map((one) => ({ key: one.key, revision: toRevision(one.revision - back) }));
+    const results = await this.#reads.getSome([own, ...ahead]);
+    for (const [read, result] of results) {
+      // A copy, because the value is a view of its frame.
+      const copy =
+        result.type === "found"
+          ? { ...result, record: { ...result.record, value: new Uint8Array(result.record.value) } }
+          : result;
+      this.#results.set(`${read.revision} ${toOrder(read.key)}`, copy);
+    }
+    return results.get(own) ?? (await this.#reads.getAt(own, "retained"));
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * Watches in a sharded store. Those that need the same set of shards share one feed and its
+ * dispatcher, so a shard that is down stalls only its own watches.
+ *
+ * When a range moves, its watches change to a feed that also has the target, before their feed can
+ * pass the release. Once they have passed it, they change to a feed without the source.
+ */
+import { type Interval, keyInterval, overlaps } from "../../kv/index.ts";
+import { Feed, type ShardSet, type Shards, tolerate } from "../../shards/index.ts";
+import type { TaskQueue } from "../limits/scheduler.ts";
+import type { Sealer } from "../sealer.ts";
+import type { Watch } from "./cursor.ts";
+import { DeletedRecords } from "./deleted-records.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import { History } from "./history.ts";
+import type { WatchedRange } from "./range-index.ts";
+import { ValueReadAhead } from "./read-ahead.ts";
+
+/** With this many feeds, further sets of several shards share the feed of all shards. */
+const FEEDS_MAX = 48;
+const NARROW_MS = 100;
+
+interface FeedPorts {
+  readonly shards: Shards;
+  readonly tasks: TaskQueue;
+  readonly sealer: Sealer;
+  /** For each feed's history. */
+  readonly cacheBytes: number;
+  readonly fail: (error: unknown) => void;
+}
+
+export class ShardFeeds {
+  readonly values: ValueReadAhead;
+  readonly #ports: FeedPorts;
+  readonly #deleted: DeletedRecords;
+  readonly #open = new Map<ShardSet, { readonly dispatcher: Dispatcher; readonly feed: Feed }>();
+  /** Watches whose feed has a shard that no longer owns any of their keys. */
+  readonly #tooWide = new Set<Watch>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(ports: FeedPorts) {
+    const { reads, topology } = ports.shards;
+    this.#ports = ports;
+    this.values = new ValueReadAhead(reads);
+    this.#deleted = new DeletedRecords((request) => reads.scanAt(request, request.revision));
+    topology.listeners.add((moved) => this.#onMoved(moved));
+  }
+
+  get isSharded(): boolean {
+    return this.#ports.shards.topology.isSharded;
+  }
+
+  get dispatchers(): readonly Dispatcher[] {
+    return Array.from(this.#open.values(), ({ dispatcher }) => dispatcher);
+  }
+
+  /** Adds a watch to the feed that it needs, or moves it there. */
+  place(watch: Watch): void {
+    const { topology } = this.#ports.shards;
+    const interval = intervalOf(watch.range);
+    const set = topology.holders(interval, watch.progress + 1);
+    const { dispatcher } = this.#feedOf(set);
+    if (dispatcher !== watch.dispatcher) {
+      watch.from = watch.progress + 1;
+      this.remove(watch);
+      dispatcher.add(watch);
+    }
+    if (set === topology.holders(interval) && typeof topology.route(interval) !== "string")
+      this.#tooWide.delete(watch);
+    else {
+      this.#tooWide.add(watch);
+      this.#timer ??= setTimeout(() => this.#narrow().catch(this.#ports.fail), NARROW_MS).unref();
+    }
+  }
+
+  remove(watch: Watch): void {
+    this.#tooWide.delete(watch);
+    for (const [set, { dispatcher, feed }] of this.#open) {
+      if (dispatcher !== watch.dispatcher) continue;
+      dispatcher.remove(watch);
+      if (!dispatcher.ranges.isEmpty) return;
+      feed.close();
+      this.#open.delete(set);
+    }
+  }
+
+  /**
+   * Advances a range's shards to a revision that a client may have got from another one. Otherwise,
+   * their next writes could fall before the watch's start. A shard that is down is left alone.
+   */
+  async prepare(range: WatchedRange<Watch>, revision: number): Promise<void> {
+    const { topology, reads } = this.#ports.shards;
+    const holders = topology.membersOf(topology.holders(intervalOf(range)));
+    if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
+    if (!(await reads.exists(revision).catch(tolerate))) return;
+    await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
+  }
+
+  /** A revision with all acknowledged writes to these watches. null: one of their shards is down. */
+  newest(watches: Iterable<Watch>, deadlineMs: number): Promise<number | null> {
+    const { topology, reads } = this.#ports.shards;
+    const set = this.#feedsOf(watches).reduce((all, [one]) => all | one, 0);
+    const shards = set === 0 ? [topology.own] : topology.membersOf(set);
+    return reads.snapshot(shards, topology.deadline(deadlineMs)).catch(tolerate);
+  }
+
+  /** Whether their feeds have dispatched a revision that some shard has. If not, they soon will. */
+  reach(watches: Iterable<Watch>, revision: number): boolean {
+    const late = this.#feedsOf(watches).filter(([, one]) => one.dispatcher.dispatched < revision);
+    const set = late.reduce((all, [one]) => all | one, 0);
+    for (const shard of this.#ports.shards.topology.membersOf(set))
+      shard.advanceTo(revision).catch(tolerate);
+    return late.length === 0;
+  }
+
+  #feedsOf(watches: Iterable<Watch>) {
+    const used = new Set(Array.from(watches, ({ dispatcher }) => dispatcher));
+    return [...this.#open].filter(([, { dispatcher }]) => used.has(dispatcher));
+  }
+
+  #feedOf(wanted: ShardSet): { readonly dispatcher: Dispatcher } {
+    const { shards, tasks, sealer, cacheBytes, fail } = this.#ports;
+    const isSingle = (wanted & (wanted - 1)) === 0;
+    const fits = isSingle || this.#open.has(wanted) || this.#open.size < FEEDS_MAX;
+    const set = fits ? wanted : (1 << shards.topology.shards.length) - 1;
+    const known = this.#open.get(set);
+    if (known !== undefined) return known;
+    const feed = new Feed(shards.topology, set, (revision) => dispatcher.onApplied(revision));
+    const history = new History(
+      {
+        events: (from, bytesMax) => feed.events(from, bytesMax),
+        read: (change, revision) => this.values.read(change, revision),
+        deleted: this.#deleted,
+        sealer,
+      },
+      cacheBytes,
+    );
+    const dispatcher: Dispatcher = new Dispatcher({ history, tasks, fail });
+    dispatcher.onApplied(feed.revision);
+    this.#open.set(set, { dispatcher, feed });
+    return { dispatcher };
+  }
+
+  #onMoved(moved: readonly Interval[]): void {
+    if (moved.length === 0) return;
+    const ranges = this.dispatchers.flatMap((dispatcher) => dispatcher.ranges.all());
+    const affected = ranges.filter((range) =>
+      moved.some((one) => overlaps(one, intervalOf(range))),
+    );
+    for (const watch of affected.flatMap(({ members }) => members)) this.place(watch);
+  }
+
+  async #narrow(): Promise<void> {
+    await this.#ports.tasks.map([...this.#tooWide], (watch) => watch.isClosed || this.place(watch));
+    if (this.#tooWide.size === 0) this.#timer = undefined;
+    else this.#timer?.refresh();
+  }
+}
+
+/** An empty range has no events, but it still needs a shard for its progress. */
+function intervalOf({ start, end }: WatchedRange<Watch>): Interval {
+  return end === null || end <= start ? keyInterval(start) : { start, end };
+}

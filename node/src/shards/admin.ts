@@ -1,0 +1,277 @@
+/** An administrator's changes of the map. Any node can make them. A rejected one changes nothing. */
+import {
+  findCut,
+  fromBound,
+  hasKeys,
+  type Interval,
+  isSameKey,
+  partitionOf,
+  prefixInterval,
+  SHARDS_MAX,
+  type ShardEntry,
+  type ShardMap,
+  toBound,
+} from "../kv/index.ts";
+import { ReplicaError } from "../replica/index.ts";
+import { hasSpaceFor, RANGES_MAX } from "./balancing/balancer.ts";
+import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
+import { sizeIn, survey } from "./balancing/survey.ts";
+import type { ShardsSetup } from "./ports.ts";
+import { describePartition } from "./routing/routed-replica.ts";
+import { stateOf, type Topology } from "./routing/topology.ts";
+import { ShardClient } from "./rpc/shard-client.ts";
+import { type Deadline, TICK_MS } from "./tasks.ts";
+
+export interface ShardingSpec {
+  /** All shards but shard 0, in order. Those of the map that are left out drain. */
+  readonly shards: readonly Omit<ShardEntry, "phase">[];
+  readonly prefixes: readonly string[];
+  readonly balances: boolean;
+  readonly retainMs: number;
+}
+
+function invalid(detail: string): ReplicaError {
+  return new ReplicaError("SHARDING_INVALID", detail);
+}
+
+function conflict(detail: string): ReplicaError {
+  return new ReplicaError("SHARDING_CONFLICT", detail);
+}
+
+function quote(prefix: string): string {
+  return JSON.stringify(new TextDecoder().decode(fromBound(prefix)));
+}
+
+/**
+ * Changes the map with a compare-and-swap, and tries again if it has changed meanwhile.
+ * @param change returns null to leave it as it is
+ */
+export async function updateMap(
+  topology: Topology,
+  deadline: Deadline,
+  change: (map: ShardMap) => Partial<ShardMap> | null | Promise<Partial<ShardMap> | null>,
+): Promise<void> {
+  while (!deadline.hasPassed) {
+    await topology.home.readBarrier(deadline);
+    const { map, home } = topology;
+    const changed = { ...map, ...(await change(map)) };
+    if (JSON.stringify(changed) === JSON.stringify(map)) return;
+    const next = { ...changed, version: map.version + 1 };
+    const result = await home.step({ type: "configure", shard: 0, map: next }, deadline);
+    if (result.type !== "failed") return;
+    if (result.code === "IMPORT_IN_PROGRESS") throw conflict("an import from etcd is unfinished");
+  }
+  throw new ReplicaError("DEADLINE_EXCEEDED", "the shard map kept changing; nothing was changed");
+}
+
+/** @param prefixes sorted. @throws ReplicaError SHARDING_INVALID */
+export function checkPrefixes(prefixes: readonly string[]): void {
+  for (const [at, prefix] of prefixes.entries()) {
+    if (prefix.length > BOUND_LENGTH_MAX / 2)
+      throw invalid(`a prefix has more than ${BOUND_LENGTH_MAX / 2} bytes`);
+    if (prefix === prefixes[at - 1]) throw invalid(`the prefix ${quote(prefix)} is declared twice`);
+    if (prefix !== "" && !prefix.endsWith("/"))
+      throw invalid(`the prefix ${quote(prefix)} must end with "/"`);
+    const outer = partitionOf(prefixes.slice(0, at), prefix);
+    if (outer.isDefault || outer.start === prefix) continue;
+    throw invalid(
+      `the prefix ${quote(prefix)} would cut the partition ${quote(outer.start)}: declare that as a prefix, too`,
+    );
+  }
+}
+
+/** Every method can throw ReplicaError SHARDING_INVALID, SHARDING_CONFLICT or SHARD_UNAVAILABLE. */
+export class ShardAdmin {
+  readonly #setup: ShardsSetup;
+  readonly #topology: Topology;
+
+  constructor(setup: ShardsSetup, topology: Topology) {
+    this.#setup = setup;
+    this.#topology = topology;
+  }
+
+  /** Declares the shards and prefixes. The moves follow in the background. */
+  async configure(spec: ShardingSpec, deadlineMs: number): Promise<void> {
+    const topology = this.#topology;
+    const deadline = topology.deadline(deadlineMs);
+    const wantedPrefixes = spec.prefixes.toSorted();
+    checkPrefixes(wantedPrefixes);
+    const { home } = topology;
+    const ids = [home.clusterId, ...spec.shards.map(({ clusterId }) => clusterId)];
+    if (ids.length > SHARDS_MAX) throw invalid(`a store has at most ${SHARDS_MAX} shards`);
+    if (new Set(ids).size < ids.length) throw invalid("two shards have the same cluster ID");
+    if (ids.length > 1 && wantedPrefixes.length === 0) {
+      throw invalid('declare at least one prefix; "" makes each top-level directory a partition');
+    }
+    // A new shard finds the store through a map, so there must be one first.
+    await updateMap(topology, deadline, async (map) => {
+      if (map.shards.length > 1) return null;
+      await this.#checkMembers(home, deadline);
+      return {
+        shards: [
+          { clusterId: home.clusterId, members: home.report?.members ?? [], phase: "active" },
+        ],
+      };
+    });
+    await updateMap(topology, deadline, async (map) => {
+      const shards = entriesFor(map, spec);
+      const added = shards.slice(map.shards.length);
+      await Promise.all(
+        added.map((entry, at) =>
+          this.#enlist({ ...entry, number: map.shards.length + at }, deadline),
+        ),
+      );
+      const goal = map.goal !== null && map.goal.to < ids.length ? map.goal : null;
+      const prefixes = map.shards.length === 1 ? wantedPrefixes : map.prefixes;
+      return {
+        shards,
+        prefixes,
+        wantedPrefixes,
+        goal,
+        balances: spec.balances,
+        retainMs: spec.retainMs,
+      };
+    });
+  }
+
+  /** Asks for all keys with a prefix to move to a shard. */
+  async move(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
+    if (prefix.length > BOUND_LENGTH_MAX)
+      throw invalid(`the prefix has more than ${BOUND_LENGTH_MAX} bytes`);
+    const interval = prefixInterval(toBound(prefix));
+    await updateMap(this.#topology, this.#topology.deadline(deadlineMs), async (map) => {
+      const goal = { ...interval, to };
+      if (JSON.stringify(goal) === JSON.stringify(map.goal)) return null;
+      checkMove(map, goal);
+      await this.#checkTarget(interval, to);
+      return { goal };
+    });
+  }
+
+  /** Cancels the requested and the running move. One that is past its commit point finishes. */
+  async cancel(deadlineMs: number): Promise<void> {
+    await updateMap(this.#topology, this.#topology.deadline(deadlineMs), ({ goal, move }) => {
+      if (goal === null && move === null) throw conflict("no move is running");
+      return { goal: null, cancelReason: move === null ? "" : "an administrator canceled it" };
+    });
+  }
+
+  async #checkTarget(interval: Interval, to: number): Promise<void> {
+    const topology = this.#topology;
+    const shards = topology.membersOf(topology.holders(interval) | (1 << to));
+    const down = shards.find(({ isDown }) => isDown);
+    if (down !== undefined) throw down.unavailable();
+    const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
+    const target = surveys.find(({ shard }) => shard === to);
+    if (target === undefined || surveys.length === 1) return;
+    const bytes = surveys.reduce(
+      (sum, one) => sum + (one === target ? 0 : sizeIn(one, interval).bytes),
+      0,
+    );
+    if (!hasSpaceFor(target, bytes)) {
+      const why = `${target.freeBytes} bytes are free beyond its reserve, and the keys take ${bytes}`;
+      throw conflict(
+        `shard ${to} has too little disk space: ${why}. Grow its volumes, or pick another shard`,
+      );
+    }
+    if (target.owned.length >= RANGES_MAX) {
+      throw conflict(
+        `shard ${to} has the maximum of ${RANGES_MAX} ranges: move neighboring prefixes together`,
+      );
+    }
+  }
+
+  /** A member that doesn't route would serve keys that its shard no longer owns. */
+  async #checkMembers(shard: ShardClient, deadline: Deadline): Promise<void> {
+    for (;;) {
+      const silent = shard.links.find(({ report }) => report?.shard !== shard.number);
+      if (silent === undefined && shard.leader !== null) return;
+      if (deadline.leftMs < 2 * TICK_MS || silent?.report) {
+        if (silent === undefined) throw shard.unavailable();
+        const why = silent.report
+          ? `it has ${silent.report.shard}`
+          : (silent.problem ?? "no response");
+        const needs = `must be running in cluster ${shard.clusterId}, with the setting sharding.shard=${shard.number}`;
+        throw conflict(`${silent.address.name} ${needs} (${why})`);
+      }
+      await this.#topology.changed.wait();
+    }
+  }
+
+  /** Tells a new shard its number and its store. It owns nothing, so this can't lose data. */
+  async #enlist(
+    entry: ShardEntry & { readonly number: number },
+    deadline: Deadline,
+  ): Promise<void> {
+    const { number, clusterId } = entry;
+    const { map, home } = this.#topology;
+    const shard = new ShardClient(this.#setup, {
+      number,
+      clusterId,
+      local: null,
+      onState: () => undefined,
+    });
+    const stop = this.#setup.runtime.every(TICK_MS, () => shard.tick());
+    try {
+      shard.connect(entry);
+      await this.#checkMembers(shard, deadline);
+      if (
+        !isSameKey(shard.report?.announcement.activeKey ?? null, home.report?.sealingKey ?? null)
+      ) {
+        throw conflict(
+          `shard ${number} has another active encryption key: all shards need the same key ring`,
+        );
+      }
+      await shard.step({ type: "configure", shard: number, map }, deadline);
+      const state = stateOf(shard);
+      if (
+        state.shard === number &&
+        state.map.shards[0]?.clusterId === home.clusterId &&
+        !state.owned.some(hasKeys)
+      )
+        return;
+      throw conflict(
+        `cluster ${clusterId} has data of its own or of another store: a new shard must be empty`,
+      );
+    } finally {
+      stop();
+      shard.close();
+    }
+  }
+}
+
+function entriesFor(map: ShardMap, spec: ShardingSpec): readonly ShardEntry[] {
+  const wanted = spec.shards.map(({ clusterId, members }, at): ShardEntry => {
+    const known = map.shards[at + 1];
+    if (known !== undefined && known.clusterId !== clusterId) {
+      throw conflict(
+        `shard ${at + 1} is cluster ${known.clusterId}, and another cluster wouldn't have its data`,
+      );
+    }
+    return { clusterId, members, phase: known?.phase === "active" ? "active" : "filling" };
+  });
+  const draining = map.shards
+    .slice(wanted.length + 1)
+    .map((one) => ({ ...one, phase: "draining" as const }));
+  return [...map.shards.slice(0, 1), ...wanted, ...draining];
+}
+
+function checkMove(map: ShardMap, goal: NonNullable<ShardMap["goal"]>): void {
+  const phase = map.shards[goal.to]?.phase;
+  if (phase === undefined)
+    throw invalid(
+      `there is no shard ${goal.to}: the highest is ${Math.max(0, map.shards.length - 1)}`,
+    );
+  if (phase === "draining") throw conflict(`shard ${goal.to} is draining`);
+  const cut = findCut(map.prefixes, goal) ?? findCut(map.wantedPrefixes, goal);
+  if (cut?.isDefault) {
+    const declared = map.wantedPrefixes.map(quote).join(", ");
+    throw invalid(
+      `${quote(goal.start)} isn't within a declared prefix (${declared}), so it stays on shard 0`,
+    );
+  }
+  if (cut !== null)
+    throw invalid(`the move would cut the partition ${describePartition(cut)}: move all of it`);
+  if (map.goal !== null)
+    throw conflict(`${quote(map.goal.start)} is still moving: wait for it, or cancel it`);
+}

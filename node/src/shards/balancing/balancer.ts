@@ -1,0 +1,277 @@
+/**
+ * Chooses the next move. Pure.
+ *
+ * It can't oscillate under a steady load. A balancing move transfers less than the difference
+ * between its two shards, so it lowers the variance of its metric. And it must not put the target
+ * above the tolerance in the other metric, so it never causes a move for that one.
+ */
+import {
+  ALL_KEYS,
+  clip,
+  covers,
+  findCut,
+  type Interval,
+  type Move,
+  overlaps,
+  type Partition,
+  partitionOf,
+  prefixInterval,
+  type ShardMap,
+} from "../../kv/index.ts";
+import { loadIn, type Survey, sizeIn } from "./survey.ts";
+
+/** A shard is out of balance above this multiple of the mean. */
+const TOLERANCE = 1.3;
+/** Below these, a shard needs no relief. */
+const SIGNIFICANT = { bytes: 64 * 1024 * 1024, requests: 200 };
+export const MOVE_BYTES_MAX: number = 256 * 1024 * 1024;
+/** A shard with this many ranges gets no more, except from one that must give them up. */
+export const RANGES_MAX = 256;
+/** A new shard is filled up to this part of the mean. */
+const FILLED = 0.8;
+/** The log and RocksDB's compactions need space for the copy, too. */
+const DISK_FACTOR = 3;
+
+export type Proposal = Omit<Move, "id" | "startedAtMs">;
+type Metric = keyof typeof SIGNIFICANT;
+
+export interface BalanceFacts {
+  readonly map: Pick<ShardMap, "shards" | "prefixes" | "wantedPrefixes" | "goal">;
+  /** By shard number. */
+  readonly surveys: readonly Survey[];
+  readonly nowMs: number;
+}
+
+export function hasSpaceFor(target: Survey, bytes: number): boolean {
+  return target.freeBytes > DISK_FACTOR * bytes;
+}
+
+function measure(metric: Metric, shard: Survey, interval: Interval = ALL_KEYS): number {
+  return metric === "bytes" ? sizeIn(shard, interval).bytes : loadIn(shard, interval);
+}
+
+/** The shards that stay, the least loaded first. */
+function ranked({ map, surveys }: BalanceFacts, metric: Metric): readonly Survey[] {
+  const staying = surveys.filter(({ shard }) => map.shards[shard]?.phase !== "draining");
+  return staying.sort((one, other) => measure(metric, one) - measure(metric, other));
+}
+
+function meanOf(facts: BalanceFacts, metric: Metric): number {
+  const shards = ranked(facts, metric);
+  return shards.reduce((sum, one) => sum + measure(metric, one), 0) / shards.length;
+}
+
+function limitOf(facts: BalanceFacts, metric: Metric): number {
+  return Math.max(SIGNIFICANT[metric], TOLERANCE * meanOf(facts, metric));
+}
+
+function propose(
+  source: Survey,
+  { start, end }: Interval,
+  rest: Pick<Move, "to" | "reason">,
+): Proposal {
+  return { start, end, from: source.shard, size: sizeIn(source, { start, end }), ...rest };
+}
+
+/** The first run of adjacent tenures that a shard has within `bounds`. */
+function firstRange({ owned }: Survey, bounds: Interval): Interval | null {
+  const [head, ...rest] = clip(owned, bounds);
+  if (head === undefined) return null;
+  return {
+    start: head.start,
+    end: rest.reduce((end, one) => (one.start === end ? one.end : end), head.end),
+  };
+}
+
+/** The next move that brings an interval to one shard. null: it's all there. */
+export function gather(
+  surveys: readonly Survey[],
+  interval: Interval,
+  rest: Pick<Move, "to" | "reason">,
+): Proposal | null {
+  for (const source of surveys.filter(({ shard }) => shard !== rest.to)) {
+    const range = firstRange(source, interval);
+    if (range !== null) return propose(source, range, rest);
+  }
+  return null;
+}
+
+/** The next move off a shard that is draining. null: none is left, or no shard has the space. */
+export function drain(facts: BalanceFacts): Proposal | null {
+  const { map, surveys } = facts;
+  const source = surveys.findLast(
+    ({ shard, owned }) => map.shards[shard]?.phase === "draining" && owned.length > 0,
+  );
+  const whole = source && firstRange(source, ALL_KEYS);
+  if (!whole) return null;
+  for (const target of ranked(facts, "bytes")) {
+    const bytesMax = Math.min(MOVE_BYTES_MAX, target.freeBytes / DISK_FACTOR / 2);
+    let bytes = 0;
+    const beyond = clip(source.chunks, whole).find((chunk, at) => {
+      bytes += chunk.bytes;
+      return (
+        at > 0 && bytes > bytesMax && findCut(map.prefixes, { ...whole, end: chunk.start }) === null
+      );
+    });
+    const move = propose(
+      source,
+      { ...whole, end: beyond?.start ?? whole.end },
+      { to: target.shard, reason: "drain" },
+    );
+    if (hasSpaceFor(target, move.size.bytes)) return move;
+  }
+  return null;
+}
+
+/** The next move to a new shard. null: it has its share. */
+export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
+  const isShort = measure("bytes", target) < FILLED * meanOf(facts, "bytes");
+  for (const source of isShort ? ranked(facts, "bytes").toReversed() : []) {
+    const range = chooseRange(facts, { metric: "bytes", source, target, isFill: true });
+    if (range !== null) return propose(source, range, { to: target.shard, reason: "fill" });
+  }
+  return target.owned.length === 0 ? presplit(facts, target) : null;
+}
+
+/** Without data to go by, a new shard gets its share of the names from a to z. */
+function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | null {
+  const [prefix] = map.prefixes;
+  const letter = (shard: number): string =>
+    String.fromCharCode(97 + Math.round((26 * shard) / surveys.length));
+  const share = {
+    start: `${prefix}${letter(target.shard)}`,
+    end: `${prefix}${letter(target.shard + 1)}`,
+  };
+  const move =
+    prefix === undefined ? null : gather(surveys, share, { to: target.shard, reason: "fill" });
+  const isCheap =
+    move !== null && move.size.bytes < SIGNIFICANT.bytes && hasSpaceFor(target, move.size.bytes);
+  return isCheap ? move : null;
+}
+
+/** A move that relieves an overloaded shard. null: none is overloaded, or no move helps. */
+export function rebalance(facts: BalanceFacts): Proposal | null {
+  for (const metric of ["bytes", "requests"] as const) {
+    const shards = ranked(facts, metric);
+    const limit = limitOf(facts, metric);
+    for (const source of shards.filter((one) => measure(metric, one) > limit).reverse()) {
+      for (const target of shards) {
+        const range = chooseRange(facts, { metric, source, target, isFill: false });
+        if (range !== null) return propose(source, range, { to: target.shard, reason: metric });
+      }
+    }
+  }
+  return null;
+}
+
+interface Pair {
+  readonly metric: Metric;
+  readonly source: Survey;
+  readonly target: Survey;
+  readonly isFill: boolean;
+}
+
+interface Run extends Interval {
+  readonly weight: number;
+}
+
+/** The neighboring partitions that bring the source and the target closest to the mean. */
+function chooseRange(
+  facts: BalanceFacts,
+  { metric, source, target, isFill }: Pair,
+): Interval | null {
+  const [high, low, mean] = [
+    measure(metric, source),
+    measure(metric, target),
+    meanOf(facts, metric),
+  ];
+  const wanted = Math.min(high - mean, mean - low, metric === "bytes" ? MOVE_BYTES_MAX : high);
+  if (wanted <= 0 || target.owned.length >= RANGES_MAX) return null;
+  const other = metric === "bytes" ? "requests" : "bytes";
+  const headroom = Math.max(0, limitOf(facts, other) - measure(other, target));
+  const free = source.owned.filter(({ restsUntilMs }) => isFill || restsUntilMs <= facts.nowMs);
+  const items =
+    metric === "bytes"
+      ? source.chunks.map((one) => ({ ...one, weight: one.bytes }))
+      : source.load.map((one) => ({ ...one, weight: one.perSecond }));
+  const canMove = (run: Interval): boolean =>
+    covers(free, run) && findCut(facts.map.prefixes, run) === null;
+  const isAllowed = (run: Run): boolean => {
+    const bytes = measure("bytes", source, run);
+    if (!hasSpaceFor(target, bytes)) return false;
+    return isFill || (bytes <= MOVE_BYTES_MAX && measure(other, source, run) <= headroom);
+  };
+  // Among equal runs, the last one comes first: it tends to leave the source's range in one piece.
+  const error = ({ weight }: Run): number => Math.round((20 * Math.abs(weight - wanted)) / wanted);
+  const runs = [wanted, wanted / 4].flatMap((weight) => runsOf(items, weight, canMove));
+  const useful = runs.filter(({ weight }) => weight > wanted / 20 && weight <= 0.75 * (high - low));
+  return (
+    useful
+      .reverse()
+      .sort((a, b) => error(a) - error(b))
+      .find(isAllowed) ?? null
+  );
+}
+
+/** For each item, the longest run that ends with it and stays within `weightMax`, or it alone. */
+function runsOf(
+  items: readonly Run[],
+  weightMax: number,
+  canMove: (run: Interval) => boolean,
+): readonly Run[] {
+  const runs: Run[] = [];
+  const window: Run[] = [];
+  let weight = 0;
+  for (const item of items) {
+    window.push(item);
+    weight += item.weight;
+    for (let [head] = window; head !== undefined; [head] = window) {
+      const run = { start: head.start, end: item.end, weight };
+      if ((weight <= weightMax || head === item) && canMove(run)) {
+        runs.push(run);
+        break;
+      }
+      weight -= window.shift()?.weight ?? 0;
+    }
+  }
+  return runs;
+}
+
+/** A partition that keeps its shard out of balance, because no move can help. */
+export interface Hotspot {
+  readonly shard: number;
+  readonly partition: Partition;
+  readonly kind: "hot" | "large";
+}
+
+export function findHotspots(facts: BalanceFacts): readonly Hotspot[] {
+  const [bytesMax, requestsMax] = [limitOf(facts, "bytes"), limitOf(facts, "requests")];
+  return facts.surveys.flatMap((one) => {
+    const spot = (kind: Hotspot["kind"], key: string): Hotspot => ({
+      shard: one.shard,
+      kind,
+      partition: partitionOf(facts.map.prefixes, key),
+    });
+    const large =
+      measure("bytes", one) > bytesMax
+        ? one.chunks.filter(({ bytes }) => bytes > Math.min(bytesMax, MOVE_BYTES_MAX))
+        : [];
+    return [
+      ...one.load
+        .filter(({ perSecond }) => perSecond > requestsMax)
+        .map(({ start }) => spot("hot", start)),
+      ...large.flatMap(({ onlyIn }) => (onlyIn === null ? [] : [spot("large", onlyIn)])),
+    ];
+  });
+}
+
+/** The next move that gathers the partitions of a removed prefix on shard 0. */
+export function gatherRemoved({ map, surveys }: BalanceFacts): Proposal | null {
+  const removed = map.prefixes
+    .filter((one) => !map.wantedPrefixes.includes(one))
+    .map(prefixInterval);
+  const spread = removed.find((interval) =>
+    surveys.some(({ shard, owned }) => shard > 0 && owned.some((one) => overlaps(one, interval))),
+  );
+  return spread === undefined ? null : gather(surveys, spread, { to: 0, reason: "gather" });
+}

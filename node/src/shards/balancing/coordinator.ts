@@ -1,0 +1,190 @@
+/**
+ * Runs on the leader of shard 0. It starts one move at a time, notes its end, and removes drained
+ * shards. Each decision is a compare-and-swap of the map, so a deposed leader's has no effect.
+ */
+import { ALL_KEYS, covers, type Move, owns, type ShardMap } from "../../kv/index.ts";
+import type { ShardsSetup } from "../ports.ts";
+import { stateOf, type Topology } from "../routing/topology.ts";
+import { BACKGROUND_MS, tolerate } from "../tasks.ts";
+import {
+  type BalanceFacts,
+  drain,
+  fill,
+  findHotspots,
+  gather,
+  gatherRemoved,
+  type Hotspot,
+  hasSpaceFor,
+  type Proposal,
+  rebalance,
+} from "./balancer.ts";
+import { survey } from "./survey.ts";
+
+/** How often it surveys the shards: while the map asks for moves, and otherwise. */
+const SURVEY_MS = { busy: 500, idle: 10_000 };
+/** After a move for requests, the load meters must show its effect before the next one. */
+const SETTLE_MS = 30_000;
+/** After a canceled move, it starts none by itself for this long. */
+const BACKOFF_MS = 30_000;
+
+type Change = Partial<ShardMap> | null;
+
+/** Whether the map asks for no further move. */
+export function isSettled(map: ShardMap): boolean {
+  const isActive = map.shards.every(({ phase }) => phase === "active");
+  return isActive && map.move === null && map.goal === null && !hasNewPrefixes(map);
+}
+
+export function hasNewPrefixes({ prefixes, wantedPrefixes }: ShardMap): boolean {
+  return JSON.stringify(prefixes) !== JSON.stringify(wantedPrefixes);
+}
+
+export class Coordinator {
+  /** As of the last survey. */
+  hotspots: readonly Hotspot[] = [];
+  readonly #setup: ShardsSetup;
+  readonly #topology: Topology;
+  #surveyed = { version: 0, atMs: 0 };
+  #imbalance = { name: "", sinceMs: 0 };
+  #pausedUntilMs = 0;
+  #movedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(setup: ShardsSetup, topology: Topology) {
+    this.#setup = setup;
+    this.#topology = topology;
+  }
+
+  /** Takes one step, and reports whether it has changed the map. */
+  async step(): Promise<boolean> {
+    const { map, home } = this.#topology;
+    const change =
+      this.#followMembers(map) ??
+      (map.move === null ? await this.#plan(map) : this.#finish(map, map.move));
+    if (change === null) return false;
+    const result = await home.step({
+      type: "configure",
+      shard: 0,
+      map: { ...map, ...change, version: map.version + 1 },
+    });
+    if (result.type === "failed") return false;
+    const move = change.move ?? change.last?.move;
+    if (move !== undefined) {
+      const { id, from, to, reason, size } = move;
+      const { cancelReason = "" } = change.last ?? {};
+      const outcome = cancelReason === "" ? "finished" : `canceled: ${cancelReason}`;
+      this.#setup.log.info(
+        { move: id, from, to, reason, ...size },
+        `move ${change.move ? "started" : outcome}`,
+      );
+    }
+    return true;
+  }
+
+  #followMembers(map: ShardMap): Change {
+    const shards = map.shards.map((entry, number) => {
+      const shard = this.#topology.shards[number];
+      return shard?.leader && shard.report ? { ...entry, members: shard.report.members } : entry;
+    });
+    return JSON.stringify(shards) === JSON.stringify(map.shards) ? null : { shards };
+  }
+
+  /** A canceled move ends without its target, which may be the reason. */
+  #finish(map: ShardMap, move: Move): Change {
+    const source = this.#topology.shards[move.from];
+    if (source === undefined) throw new Error(`move ${move.id} has no source`);
+    const { decided, garbage } = stateOf(source);
+    // The source purges only after the adoption.
+    if (decided.move !== move.id || garbage.some((one) => one.move === move.id)) return null;
+    const ended = { move: null, cancelReason: "" };
+    this.#movedAtMs = this.#setup.runtime.monotonicMs();
+    if (decided.until !== null) return { ...ended, last: { move, cancelReason: "" } };
+    const last = { move, cancelReason: map.cancelReason };
+    if (move.reason === "manual") return { ...ended, last, goal: null };
+    this.#pausedUntilMs = this.#movedAtMs + BACKOFF_MS;
+    return { ...ended, last };
+  }
+
+  async #plan(map: ShardMap): Promise<Change> {
+    const { runtime } = this.#setup;
+    const topology = this.#topology;
+    const { shards } = topology;
+    const nowMs = runtime.monotonicMs();
+    const isDue = nowMs - this.#surveyed.atMs >= SURVEY_MS[isSettled(map) ? "idle" : "busy"];
+    if (
+      isSettled(map)
+        ? !(isDue && topology.isSharded)
+        : !isDue && map.version === this.#surveyed.version
+    )
+      return null;
+    this.#surveyed = { version: map.version, atMs: nowMs };
+    const deadline = topology.deadline(BACKGROUND_MS);
+    const barriers = shards.map((one) => one.readBarrier(deadline).then(() => true, tolerate));
+    const isUp = await Promise.all(barriers);
+    const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
+    const facts = { map, surveys, nowMs: runtime.wallMs() };
+    if (map.goal !== null) {
+      const target = shards[map.goal.to];
+      if (target === undefined || (isUp[map.goal.to] && owns(stateOf(target), map.goal)))
+        return { goal: null };
+      const sources = surveys.filter(({ shard }) => isUp[shard]);
+      return this.#start(map, gather(sources, map.goal, { to: map.goal.to, reason: "manual" }));
+    }
+    const isComplete = !isUp.includes(null) && surveys.every(({ isCurrent }) => isCurrent);
+    if (
+      !isComplete ||
+      !covers(
+        surveys.flatMap(({ owned }) => owned),
+        ALL_KEYS,
+      )
+    )
+      return null;
+    this.hotspots = findHotspots(facts);
+    return nowMs < this.#pausedUntilMs ? null : await this.#planAutomatic(map, facts);
+  }
+
+  async #planAutomatic(map: ShardMap, facts: BalanceFacts): Promise<Change> {
+    const { surveys } = facts;
+    if (hasNewPrefixes(map)) {
+      const move = gatherRemoved(facts);
+      if (move === null) return { prefixes: map.wantedPrefixes };
+      return surveys[0] && hasSpaceFor(surveys[0], move.size.bytes) ? this.#start(map, move) : null;
+    }
+    if (map.shards.at(-1)?.phase === "draining") {
+      return this.#start(map, drain(facts)) ?? (await this.#removeDrained(map));
+    }
+    const filling = surveys.findLast(({ shard }) => map.shards[shard]?.phase === "filling");
+    if (filling !== undefined) {
+      const shards = map.shards.map((one, at) =>
+        at === filling.shard ? { ...one, phase: "active" as const } : one,
+      );
+      return this.#start(map, map.balances ? fill(facts, filling) : null) ?? { shards };
+    }
+    const move = map.balances ? rebalance(facts) : null;
+    const nowMs = this.#setup.runtime.monotonicMs();
+    const name = move === null ? "" : `${move.reason} ${move.from}`;
+    if (name !== this.#imbalance.name) this.#imbalance = { name, sinceMs: nowMs };
+    if (move?.reason === "requests" && nowMs - this.#movedAtMs < SETTLE_MS) return null;
+    return nowMs - this.#imbalance.sinceMs >= this.#setup.imbalanceMs
+      ? this.#start(map, move)
+      : null;
+  }
+
+  #start({ version }: ShardMap, move: Proposal | null): Change {
+    const startedAtMs = Math.floor(this.#setup.runtime.wallMs());
+    return move && { move: { ...move, id: version + 1, startedAtMs } };
+  }
+
+  /** The shard's history leaves with it, so the others first compact up to its last release. */
+  async #removeDrained(map: ShardMap): Promise<Change> {
+    const { shards } = this.#topology;
+    const states = shards.map(stateOf);
+    const last = states.at(-1);
+    if (last === undefined || last.owned.length > 0) return null;
+    if (states.some(({ incoming, garbage }) => incoming !== null || garbage.length > 0))
+      return null;
+    if (this.#setup.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
+    const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
+    await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
+    return { shards: map.shards.slice(0, -1) };
+  }
+}

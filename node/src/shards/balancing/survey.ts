@@ -1,0 +1,84 @@
+/** Collects the sizes and the load of a shard from its members. */
+import {
+  byStart,
+  encloses,
+  type Interval,
+  keyInterval,
+  overlaps,
+  owns,
+  partitionOf,
+  type Size,
+  type Tenure,
+} from "../../kv/index.ts";
+import { stateOf, type Topology } from "../routing/topology.ts";
+import type { Census } from "../rpc/calls.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { tolerate } from "../tasks.ts";
+
+const SURVEY_MS = 2000;
+
+/** A partition's share of the requests, estimated from samples. */
+export interface PartitionLoad extends Interval {
+  readonly perSecond: number;
+}
+
+/** If the shard is down, it has no chunks and isn't current. */
+export interface Survey extends Census {
+  readonly shard: number;
+  readonly owned: readonly Tenure[];
+  /** In key order. */
+  readonly load: readonly PartitionLoad[];
+  /** Of the member with the least. */
+  readonly freeBytes: number;
+}
+
+export async function survey(topology: Topology, shard: ShardClient): Promise<Survey> {
+  const links = shard.isDown ? [] : shard.links.filter(({ report }) => report !== null);
+  const free = links.map(({ report }) => report?.freeBytes ?? 0);
+  const before = stateOf(shard);
+  const [census, ...loads] = await Promise.all([
+    shard.isDown
+      ? null
+      : shard.callLeader("census", null, topology.deadline(SURVEY_MS)).catch(tolerate),
+    ...links.map((link) =>
+      link.call("load", null, { deadlineMs: SURVEY_MS, minIndex: 0 }).catch(tolerate),
+    ),
+  ]);
+  const state = stateOf(shard);
+  const load = new Map<string, PartitionLoad>();
+  for (const { keys, perSecond } of loads.filter((one) => one !== null)) {
+    for (const key of keys.filter((one) => owns(state, keyInterval(one)))) {
+      const { start, end } = partitionOf(topology.map.prefixes, key);
+      load.set(start, {
+        start,
+        end,
+        perSecond: (load.get(start)?.perSecond ?? 0) + perSecond / keys.length,
+      });
+    }
+  }
+  const isSettled = before.adopted === state.adopted && before.decided.move === state.decided.move;
+  return {
+    shard: shard.number,
+    owned: state.owned,
+    chunks: census?.chunks.filter((chunk) => owns(state, chunk)) ?? [],
+    isCurrent: isSettled && census?.isCurrent === true,
+    load: [...load.values()].sort(byStart),
+    freeBytes: free.length === 0 ? 0 : Math.min(...free),
+  };
+}
+
+/** An upper bound on what a shard has in an interval. */
+export function sizeIn({ chunks }: Pick<Survey, "chunks">, interval: Interval): Size {
+  const inside = chunks.filter((chunk) =>
+    overlaps(chunk.onlyIn === null ? chunk : keyInterval(chunk.onlyIn), interval),
+  );
+  return {
+    keys: inside.reduce((sum, { keys }) => sum + keys, 0),
+    bytes: inside.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+}
+
+/** Requests per second. */
+export function loadIn({ load }: Pick<Survey, "load">, interval: Interval): number {
+  return load.reduce((sum, one) => sum + (encloses(interval, one) ? one.perSecond : 0), 0);
+}

@@ -1,0 +1,200 @@
+/** Executes calls on the local replica, for this node's router and for those of other nodes. */
+import { clip, keysRead, overlaps, prefixInterval, type ShardMember } from "../kv/index.ts";
+import {
+  announcementOf,
+  type GetResult,
+  ReplicaError,
+  type ReplicaPort,
+  type ScanRequest,
+  type ScanResult,
+} from "../replica/index.ts";
+import { CensusTaker } from "./balancing/census.ts";
+import { LoadMeter } from "./balancing/load.ts";
+import { readBatch } from "./moves/read-batch.ts";
+import type { QuotaUsage, ShardsSetup } from "./ports.ts";
+import { type Handlers, REPORT_MS, type Report, type RequestOf } from "./rpc/calls.ts";
+import { Deadline, Signal, sleep, tolerate } from "./tasks.ts";
+
+/** Requests to advance share an entry, of which there is at most one in this time. */
+const ADVANCE_MS = 10;
+/** Pages in memory at once. Each router bounds only its own. */
+const SCANS_MAX = 4;
+const GET_AT_BYTES_MAX = 256 * 1024;
+
+export class Host {
+  readonly handlers: Handlers;
+  readonly #setup: ShardsSetup;
+  readonly #applied = new Signal();
+  readonly #scanEnded = new Signal();
+  #scans = 0;
+  #advancing: Promise<void> | null = null;
+  #advancedAtMs = Number.NEGATIVE_INFINITY;
+  #wantedRevision = 0;
+
+  constructor(setup: ShardsSetup) {
+    this.#setup = setup;
+    const port = (): ReplicaPort => setup.port(null);
+    const load = new LoadMeter(setup.runtime);
+    const census = new CensusTaker(setup);
+    this.handlers = {
+      propose: ({ command, writer }, deadlineMs) => {
+        if (writer !== null) load.record(() => keysRead(command)[0]);
+        return setup.port(writer).propose(command, deadlineMs);
+      },
+      readBarrier: (_, deadlineMs) =>
+        port()
+          .readBarrier(deadlineMs)
+          .then(() => null),
+      boundAge: async (stale, deadlineMs) => {
+        const age = await port().catchUp({ revision: null, stale }, deadlineMs);
+        return age === "unknown" ? null : age;
+      },
+      get: (key, deadlineMs) => {
+        load.record(() => key);
+        return port().get(key, deadlineMs);
+      },
+      getMany: (keys) => port().getMany(keys),
+      getAt: (request) => getEach(port(), request),
+      scan: (request) => {
+        load.record(() => request.start);
+        return this.#scan(request);
+      },
+      events: ({ from, bytesMax }) => port().events(from, bytesMax),
+      advance: (revision, deadlineMs) => this.#advance(revision, deadlineMs),
+      awaitRevision: (revision) => this.#awaitRevision(revision),
+      getLeases: (ids) => port().getLeases(ids),
+      listLeases: ({ from, max }) => port().listLeases(from, max),
+      countLeases: async () => (await port().summary()).leases,
+      leasedKeys: ({ id, from, max }) => port().leasedKeys(id, from, max),
+      timeToLive: (query, deadlineMs) => port().timeToLive(query, deadlineMs),
+      idempotencyRecord: (number) => port().idempotencyRecord(number),
+      readBatch: async (request, deadlineMs) => {
+        await port().readBarrier(deadlineMs);
+        return await readBatch(port(), setup.driver().reader, request);
+      },
+      census: () => census.take(),
+      load: async () => load.recent(),
+    };
+  }
+
+  /** Call it after each applied batch, and at each tick. */
+  wake(): void {
+    this.#applied.notify();
+  }
+
+  members(): readonly ShardMember[] {
+    const { members } = this.#setup.driver().status().raft.configuration;
+    return members.map(({ name, peerAddress }) => ({ name, peerAddress }));
+  }
+
+  role(): Report["role"] {
+    const { raft, corrupt, removed } = this.#setup.driver().status();
+    if (raft.leader === null || corrupt || removed) return "leaderless";
+    return raft.role === "leader" ? "leader" : "follower";
+  }
+
+  report(role: Report["role"]): Report {
+    const { shard, keys } = this.#setup;
+    const { raft, state } = this.#setup.driver().status();
+    const { sealingKey, reencryption } = state.settings;
+    const isCompacted =
+      reencryption?.next === null && state.compactRevision >= reencryption.revision;
+    return {
+      shard,
+      term: raft.term,
+      role,
+      members: this.members(),
+      announcement: announcementOf(keys, state),
+      sealingKey,
+      isReencrypted: isCompacted || keys.olderKeys.length === 0,
+      freeBytes: Math.max(0, Math.floor(this.#setup.freeBytes())),
+      usage: role === "leader" ? this.usage().filter((one) => one.keys > 0) : [],
+    };
+  }
+
+  /**
+   * What counts against quotas here. During a move, two shards have the same records. The one that
+   * doesn't own them subtracts them all, which is too much only if they exceed the prefix.
+   */
+  usage(): readonly QuotaUsage[] {
+    const state = this.#setup.driver().status().state.settings.sharding;
+    if (state === undefined) return this.#setup.usage();
+    const { incoming, garbage, owned } = state;
+    const foreign = incoming === null ? garbage : [...garbage, { ...incoming.move, ...incoming }];
+    if (foreign.length === 0) return this.#setup.usage();
+    return this.#setup.usage().map(({ prefix, keys, bytes }) => {
+      const interval = prefixInterval(prefix);
+      if (clip(owned, interval).length === 0) return { prefix, keys: 0, bytes: 0 };
+      const copies = foreign.filter((one) => overlaps(one, interval));
+      return {
+        prefix,
+        keys: copies.reduce((left, one) => Math.max(0, left - one.keys), keys),
+        bytes: copies.reduce((left, one) => Math.max(0, left - one.bytes), bytes),
+      };
+    });
+  }
+
+  get #revision(): number {
+    return this.#setup.driver().status().state.revision;
+  }
+
+  async #scan(request: ScanRequest): Promise<ScanResult> {
+    // A count holds one row, however long it takes.
+    if (request.limit <= 1 && request.keysOnly) return await this.#setup.port(null).scan(request);
+    while (this.#scans >= SCANS_MAX) await this.#scanEnded.wait();
+    this.#scans += 1;
+    try {
+      return await this.#setup.port(null).scan(request);
+    } finally {
+      this.#scans -= 1;
+      this.#scanEnded.notify();
+    }
+  }
+
+  async #advance(revision: number, deadlineMs: number): Promise<null> {
+    this.#wantedRevision = Math.max(this.#wantedRevision, revision);
+    while (this.#revision < revision) {
+      this.#advancing ??= this.#proposeAdvance(deadlineMs).finally(() => {
+        this.#advancing = null;
+      });
+      await this.#advancing;
+    }
+    return null;
+  }
+
+  async #proposeAdvance(deadlineMs: number): Promise<void> {
+    const { runtime } = this.#setup;
+    const waitMs = this.#advancedAtMs + ADVANCE_MS - runtime.monotonicMs();
+    if (waitMs > 0) await sleep(runtime, waitMs);
+    this.#advancedAtMs = runtime.monotonicMs();
+    const step = { type: "advance", revision: this.#wantedRevision } as const;
+    const result = await this.#setup
+      .port(null)
+      .propose({ type: "shard", step }, deadlineMs)
+      .catch(tolerate);
+    // An advance is safe to repeat, so its caller must not hear of an unknown outcome.
+    if (result?.type !== "settings")
+      throw new ReplicaError("NO_LEADER", "it couldn't advance its revision");
+  }
+
+  async #awaitRevision(revision: number): Promise<null> {
+    const deadline = new Deadline(this.#setup.runtime, REPORT_MS);
+    while (this.#revision <= revision && !deadline.hasPassed) await this.#applied.wait();
+    return null;
+  }
+}
+
+async function getEach(
+  port: ReplicaPort,
+  { reads, window }: RequestOf<"getAt">,
+): Promise<readonly GetResult[]> {
+  const results: GetResult[] = [];
+  let bytes = 0;
+  for (const { key, revision } of reads) {
+    const result = await port.getAt(key, revision, window);
+    results.push(result);
+    bytes += result.type === "found" ? result.record.value.length : 0;
+    if (bytes >= GET_AT_BYTES_MAX) break;
+  }
+  return results;
+}

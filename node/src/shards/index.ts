@@ -1,0 +1,22 @@
+/**
+ * Sharding (docs/internals/sharding.md): routes requests to the shards that own their keys, and
+ * moves ranges between shards. Like the replica, it does I/O only through its ports.
+ */
+
+export { findHotspots } from "./balancing/balancer.ts";
+export { hasNewPrefixes, isSettled } from "./balancing/coordinator.ts";
+export { loadIn, type Survey, sizeIn, survey } from "./balancing/survey.ts";
+export type {
+  Channel,
+  ChannelAcceptor,
+  ChannelHandlers,
+  QuotaUsage,
+  ShardAddress,
+  ShardNetwork,
+  ShardsSetup,
+} from "./ports.ts";
+export { Feed } from "./routing/feed.ts";
+export type { RoutedRequest } from "./routing/routed-replica.ts";
+export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";
+export { Shards } from "./shards.ts";
+export { tolerate } from "./tasks.ts";

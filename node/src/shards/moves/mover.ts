@@ -1,0 +1,136 @@
+/** Executes the steps that plan.ts chooses, on a shard's leader. */
+import { type CommandResult, type Incoming, toRevision } from "../../kv/index.ts";
+import { updateMap } from "../admin.ts";
+import type { ShardsSetup } from "../ports.ts";
+import { stateOf, type Topology } from "../routing/topology.ts";
+import { BACKGROUND_MS, sleep, TICK_MS } from "../tasks.ts";
+import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
+
+/** The longest pause of writes while the target is slow or down, unless elections take longer. */
+const FREEZE_MS_MAX = 500;
+/** After a freeze that timed out, the range takes writes for this many times as long. */
+const THAWED_FACTOR = 4;
+/** How often an idle shard follows the revisions of the others. */
+const CLOCK_MS = 1000;
+/** Longer than any read keeps compacted history. */
+const FORGET_MS = 120_000;
+
+/** Each method takes one step, and reports whether it has changed anything. */
+export class Mover {
+  readonly #setup: ShardsSetup;
+  readonly #topology: Topology;
+  readonly #freezeMs: number;
+  /** As the source: the present freeze, and when this node first saw it. */
+  #frozen = { revision: 0, seenMs: 0 };
+  /** As the target: the last freeze that this node has asked for. */
+  #lastFreeze = { move: 0, atMs: 0 };
+  #compaction = { revision: 0, seenMs: 0, forgotten: 0 };
+
+  constructor(setup: ShardsSetup, topology: Topology) {
+    this.#setup = setup;
+    this.#topology = topology;
+    this.#freezeMs = Math.max(FREEZE_MS_MAX, setup.electionTimeoutMs / 2);
+  }
+
+  async stepAsTarget(): Promise<boolean> {
+    const { own, shards } = this.#topology;
+    const nowMs = this.#setup.runtime.monotonicMs();
+    const facts = this.#facts();
+    const isFirst = this.#lastFreeze.move !== facts.own.begun;
+    const mayFreeze = isFirst || nowMs - this.#lastFreeze.atMs > THAWED_FACTOR * this.#freezeMs;
+    const action = nextTargetAction({ ...facts, revision: own.position.revision, mayFreeze });
+    if (action === null) return false;
+    if (action.type === "copy") return await this.#copy(action.incoming);
+    if (action.step.type === "freeze") this.#lastFreeze = { move: facts.own.begun, atMs: nowMs };
+    return hasSucceeded(await shards[action.shard]?.step(action.step));
+  }
+
+  async stepOwn(): Promise<boolean> {
+    const { runtime } = this.#setup;
+    const { own } = this.#topology;
+    const nowMs = runtime.monotonicMs();
+    const facts = this.#facts();
+    const revision = facts.own.frozen?.revision ?? 0;
+    if (revision !== this.#frozen.revision) this.#frozen = { revision, seenMs: nowMs };
+    if (nowMs - this.#compaction.seenMs > FORGET_MS) {
+      const forgotten = this.#compaction.revision;
+      this.#compaction = { revision: own.position.compactRevision, seenMs: nowMs, forgotten };
+    }
+    const step = nextOwnStep({
+      ...facts,
+      isFreezeOverdue: nowMs - this.#frozen.seenMs > this.#freezeMs,
+      forgottenRevision: this.#compaction.forgotten,
+      // A minute early, so that the state machine agrees even if this clock is set back.
+      nowMs: runtime.wallMs() - 60_000,
+    });
+    if (step === null) return false;
+    const result = await own.step(step);
+    if (step.type === "purge") await this.#restAfter(nowMs);
+    return hasSucceeded(result);
+  }
+
+  /** Follows the store's revision and shard 0's compactions. An idle store writes nothing. */
+  async followClock(): Promise<boolean> {
+    const topology = this.#topology;
+    const { own, home } = topology;
+    const revision = toRevision(home.position.compactRevision);
+    await own.advanceTo(topology.revision);
+    if (own.position.compactRevision < revision) {
+      const command = { type: "compact", revision } as const;
+      await own.call("propose", { command, writer: null }, topology.deadline(BACKGROUND_MS));
+    }
+    await sleep(this.#setup.runtime, CLOCK_MS);
+    return false;
+  }
+
+  #facts(): Facts {
+    const { map, own, shards } = this.#topology;
+    return { map, own: stateOf(own), states: shards.map(stateOf) };
+  }
+
+  async #copy({ move, cursor, steps }: Incoming): Promise<boolean> {
+    const { runtime, keys } = this.#setup;
+    const { own, shards } = this.#topology;
+    const source = shards[move.from];
+    if (source === undefined) return false;
+    if (own.links.some(({ report }) => report?.freeBytes === 0)) {
+      return await this.#cancel(move.id, `shard ${move.to} ran out of disk space`);
+    }
+    const startedMs = runtime.monotonicMs();
+    const deadline = this.#topology.deadline(BACKGROUND_MS);
+    const batch = await source.call("readBatch", { range: move, cursor }, deadline);
+    if (batch === null) return await this.#cancel(move.id, "a compaction overtook the copy");
+    const changes = batch.changes.map((change) => {
+      const value = change.version === 0 ? null : keys.reseal(change.key, change.value);
+      return value === null ? change : { ...change, value };
+    });
+    const result = await own.step({
+      type: "copy",
+      move: move.id,
+      steps,
+      batch: { ...batch, changes },
+    });
+    if (batch.cursor.key > cursor.key && batch.cursor.key < move.end)
+      await this.#restAfter(startedMs);
+    else if (cursor.isCaughtUp && stateOf(source).frozen === null) await sleep(runtime, TICK_MS);
+    return hasSucceeded(result);
+  }
+
+  async #cancel(move: number, cancelReason: string): Promise<boolean> {
+    const deadline = this.#topology.deadline(BACKGROUND_MS);
+    await updateMap(this.#topology, deadline, (map) =>
+      map.move?.id === move ? { cancelReason } : null,
+    );
+    return false;
+  }
+
+  /** The throttle: bulk work gets half of the time, so it slows down on a busy shard. */
+  #restAfter(startedMs: number): Promise<void> {
+    const { runtime } = this.#setup;
+    return sleep(runtime, Math.min(this.#freezeMs, runtime.monotonicMs() - startedMs));
+  }
+}
+
+function hasSucceeded(result: CommandResult | undefined): boolean {
+  return result !== undefined && result.type !== "failed";
+}

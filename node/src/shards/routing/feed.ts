@@ -1,0 +1,85 @@
+/**
+ * The events of a set of shards, merged in the order of their revisions. An event can be read once
+ * every shard has reached its revision, so the feed advances those that lag.
+ */
+import type { EventPosition } from "../../kv/index.ts";
+import type { EventsResult } from "../../replica/index.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { READ_MS, tolerate } from "../tasks.ts";
+import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
+
+export class Feed {
+  readonly #topology: Topology;
+  readonly #shards: readonly ShardClient[];
+  readonly #stops: readonly (() => void)[];
+  readonly #advancing = new Set<ShardClient>();
+  #isClosed = false;
+
+  /** @param onRevision called later with each new `revision`, until the feed is closed */
+  constructor(topology: Topology, set: ShardSet, onRevision: (revision: number) => void) {
+    this.#topology = topology;
+    this.#shards = topology.membersOf(set);
+    const update = (): void => {
+      onRevision(this.revision);
+      this.#align();
+    };
+    this.#stops = this.#shards.map((shard) => shard.follow(update));
+    this.#align();
+  }
+
+  /** All events up to this one can be read. */
+  get revision(): number {
+    return Math.min(...this.#shards.map(({ position }) => position.revision));
+  }
+
+  /** See `ReplicaPort.events`. @param from at most `revision` */
+  async events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
+    const deadline = this.#topology.deadline(READ_MS);
+    const request = { from, bytesMax: Math.ceil(bytesMax / this.#shards.length) };
+    return mergeEvents(
+      await Promise.all(this.#shards.map((one) => one.call("events", request, deadline))),
+    );
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const stop of this.#stops) stop();
+  }
+
+  #align(): void {
+    const revision = highestRevision(this.#shards);
+    for (const shard of this.#shards) {
+      if (shard.position.revision >= revision || this.#advancing.has(shard)) continue;
+      this.#advancing.add(shard);
+      shard.advanceTo(revision).then(
+        () => {
+          this.#advancing.delete(shard);
+          if (!this.#isClosed) this.#align();
+        },
+        (error: unknown) => {
+          this.#advancing.delete(shard);
+          tolerate(error);
+        },
+      );
+    }
+  }
+}
+
+function byPosition(one: EventPosition, other: EventPosition): number {
+  return one.revision - other.revision || one.sub - other.sub;
+}
+
+/** Keeps the contract of its inputs: either whole revisions, or a part of a single one. */
+export function mergeEvents(results: readonly EventsResult[]): EventsResult {
+  const compacted = results.filter((one) => one.type === "compacted");
+  if (compacted.length > 0) return compacted.reduce((a, b) => (a.revision > b.revision ? a : b));
+  const parts = results.filter((one) => one.type === "events");
+  const next = parts.map((one) => one.next).reduce((a, b) => (byPosition(a, b) < 0 ? a : b));
+  const events = parts
+    .flatMap((one) => one.events)
+    .filter((event) => byPosition(event, next) < 0)
+    .sort(byPosition);
+  const whole = events.filter(({ revision }) => revision < next.revision);
+  if (whole.length === 0) return { type: "events", events, next };
+  return { type: "events", events: whole, next: { revision: next.revision, sub: 0 } };
+}

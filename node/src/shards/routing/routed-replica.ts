@@ -1,0 +1,338 @@
+/**
+ * The `ReplicaPort` of one request in a sharded store. It makes the shards that own the request's
+ * keys look like one replica, so the service above it doesn't know about shards or moves.
+ */
+import {
+  acceptsWrites,
+  type Command,
+  type CommandResult,
+  findCrossing,
+  fromBound,
+  hasKeys,
+  hull,
+  type IdempotencyRecord,
+  type Interval,
+  isSameKey,
+  type KeySpan,
+  keyInterval,
+  LAST,
+  leasedPuts,
+  type Partition,
+  partitionOf,
+  prefixInterval,
+  type Revision,
+  type ShardMap,
+  toInterval,
+  toRevision,
+} from "../../kv/index.ts";
+import {
+  type ClientIdentity,
+  type Consistency,
+  type CurrentRecord,
+  type CurrentRecords,
+  type EventsResult,
+  type GetResult,
+  type HistoryWindow,
+  type LeaseQuery,
+  type LeaseRow,
+  ReplicaError,
+  type ReplicaPort,
+  type ReplicaSummary,
+  type ScanRequest,
+  type ScanResult,
+  type StateAge,
+} from "../../replica/index.ts";
+import type { ShardsSetup } from "../ports.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { type Deadline, READ_MS, tolerate } from "../tasks.ts";
+import type { ShardedLeases } from "./leases.ts";
+import { first, type Reads } from "./reads.ts";
+import { highestRevision, shardsOf, stateOf, type Topology } from "./topology.ts";
+
+export interface Router {
+  readonly setup: ShardsSetup;
+  readonly topology: Topology;
+  readonly reads: Reads;
+  readonly leases: ShardedLeases;
+}
+
+export interface RoutedRequest {
+  /** None: the request is about leases or the whole store, and goes to shard 0. */
+  readonly ranges: readonly KeySpan[];
+  /** Only `read` may span partitions, and only `write` may propose. */
+  readonly access: "read" | "atomicRead" | "write";
+  /** The client whose disk allowance its proposals count against. */
+  readonly writer: ClientIdentity | null;
+}
+
+/** A partition's name, for messages. */
+export function describePartition({ start, isDefault }: Partition): string {
+  if (isDefault) return "the keys outside the declared prefixes";
+  return JSON.stringify(new TextDecoder().decode(fromBound(start.slice(0, 200))));
+}
+
+export class RoutedReplica implements ReplicaPort {
+  readonly #router: Router;
+  readonly #topology: Topology;
+  readonly #request: RoutedRequest;
+  readonly #intervals: readonly Interval[];
+  /** The keys whose owners serve the request. null: shard 0 does. */
+  #scope: Interval | null = null;
+  /** The map that `#scope` was derived from. */
+  #map: ShardMap | null = null;
+  /** A revision that includes everything that this port has waited for. */
+  #floor = 0;
+  /** Reads must be at `#floor`, which other shards than the key's have reached, too. */
+  #isPinned = false;
+  /** Where the last proposal was applied. */
+  #applier: ShardClient;
+
+  /** @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
+  constructor(router: Router, request: RoutedRequest) {
+    this.#router = router;
+    this.#topology = router.topology;
+    this.#request = request;
+    this.#intervals = request.ranges.map(toInterval);
+    this.#applier = router.topology.home;
+    this.#checkScope();
+  }
+
+  async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
+    const { access, writer } = this.#request;
+    // It would bypass both the authorizer and the audit log.
+    if (access !== "write") throw new Error(`a read proposed a ${command.type}`);
+    const topology = this.#topology;
+    const deadline = topology.deadline(deadlineMs);
+    if (command.type === "compact") return await this.#compact(command.revision, deadline);
+    if (command.type === "revokeLease") return await this.#router.leases.revoke(command, deadline);
+    const call = { command: anchored(command, this.#scope?.start ?? LAST), writer };
+    const puts = leasedPuts(command);
+    if (puts.length > 0) await this.#router.leases.prepare(puts, deadline);
+    for (;;) {
+      const shard = this.#writableOwner();
+      if (shard !== null) {
+        const { stateIndex } = shard.position;
+        this.#applier = shard;
+        const result = await shard.call("propose", call, deadline);
+        if (result.type !== "failed" || !this.#isRetried(shard, result.code)) return result;
+        if (shard.position.stateIndex !== stateIndex && !deadline.hasPassed) continue;
+      }
+      await topology.awaitOwner(this.#scope?.start ?? "", deadline);
+    }
+  }
+
+  readBarrier(deadlineMs: number): Promise<unknown> {
+    return this.catchUp({ revision: null, stale: null }, deadlineMs);
+  }
+
+  async catchUp(
+    { revision, stale, coversDirectory }: Consistency,
+    deadlineMs: number,
+  ): Promise<StateAge | null> {
+    const { reads } = this.#router;
+    const deadline = this.#topology.deadline(deadlineMs);
+    const catchUp = async (shards: readonly ShardClient[]): Promise<StateAge | null> => {
+      if (stale !== null && shards.length === 1) {
+        return (await first(shards).call("boundAge", stale, deadline)) ?? "unknown";
+      }
+      // A read at a revision must only learn of compactions.
+      if (revision !== null) await Promise.all(shards.map((one) => one.readBarrier(deadline)));
+      else this.#floor = Math.max(this.#floor, await reads.snapshot(shards, deadline));
+      return stale === null ? null : 0;
+    };
+    const key = coversDirectory && revision === null ? this.#scope?.start : undefined;
+    const age = await this.#atOwners(deadline, (shards) => {
+      if (key === undefined) return catchUp(shards);
+      const directory = prefixInterval(key.endsWith("/") ? key : `${key}/`);
+      return reads.atOwners(directory, deadline, (pieces) =>
+        catchUp([...new Set([...shards, ...shardsOf(pieces)])]),
+      );
+    });
+    if (key !== undefined && this.#floor > 0) this.#isPinned = true;
+    this.#checkScope();
+    return age;
+  }
+
+  get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
+    const deadline = this.#topology.deadline(deadlineMs);
+    const interval = first(this.#intervals);
+    return this.#router.reads.atOwners(interval, deadline, (pieces) =>
+      first(pieces).shard.call("get", key, deadline),
+    );
+  }
+
+  getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords> {
+    const deadline = this.#topology.deadline(READ_MS);
+    return this.#atOwners(deadline, (shards) => first(shards).call("getMany", keys, deadline));
+  }
+
+  async getAt(
+    key: Uint8Array,
+    revision: Revision | null,
+    window: HistoryWindow,
+  ): Promise<GetResult> {
+    // The empty key never exists. It's read to pick or check a revision for the request's keys.
+    const start = this.#scope?.start ?? "";
+    if (key.length === 0 && start !== "") {
+      const result = await this.getAt(fromBound(start), revision, window);
+      return result.type === "found" ? { type: "absent", revision: result.revision } : result;
+    }
+    const { reads } = this.#router;
+    if (revision !== null) return await reads.getAt({ key, revision }, window);
+    return await this.#readLatest(
+      async (shard, deadline) =>
+        first(await shard.call("getAt", { reads: [{ key, revision }], window }, deadline)),
+      async (at) => ({ ...(await reads.getAt({ key, revision: at }, "retained")), revision: at }),
+    );
+  }
+
+  scan(request: ScanRequest): Promise<ScanResult> {
+    const { reads } = this.#router;
+    if (request.revision !== null) return reads.scanAt(request, request.revision);
+    return this.#readLatest(
+      (shard, deadline) => shard.call("scan", request, deadline),
+      (at) => reads.scanAt({ ...request, window: "retained" }, at),
+    );
+  }
+
+  events(): Promise<EventsResult> {
+    return Promise.reject(new Error("in a sharded store, events are read from a feed"));
+  }
+
+  /** Its revision is one that all owners have reached, so a watch can start after it. */
+  async summary(): Promise<ReplicaSummary> {
+    const topology = this.#topology;
+    const shards = topology.membersOf(this.#scope === null ? 1 : topology.holders(this.#scope));
+    const isHome = this.#scope === null;
+    const leases = isHome
+      ? await topology.home.call("countLeases", null, topology.deadline(READ_MS))
+      : 0;
+    const lowest = Math.min(...shards.map(({ position }) => position.revision));
+    return {
+      revision: toRevision(Math.max(this.#floor, lowest)),
+      compactRevision: toRevision(Math.max(...shards.map((one) => one.position.compactRevision))),
+      leases,
+      importSteps: this.#router.setup.driver().status().state.settings.import?.sequence ?? 0,
+    };
+  }
+
+  getLeases(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
+    return this.#router.leases.get(ids);
+  }
+
+  listLeases(from: bigint, max: number): Promise<readonly LeaseRow[]> {
+    return this.#router.leases.list(from, max);
+  }
+
+  leasedKeys(id: bigint, from: Uint8Array, max: number): Promise<readonly Uint8Array[]> {
+    return this.#router.leases.keys(id, from, max);
+  }
+
+  timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
+    return this.#topology.home.call("timeToLive", request, this.#topology.deadline(deadlineMs));
+  }
+
+  async idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined> {
+    const reading = this.#applier.call(
+      "idempotencyRecord",
+      number,
+      this.#topology.deadline(READ_MS),
+    );
+    // The request was executed before, so no error may say that it had no effect.
+    return (await reading.catch(tolerate)) ?? undefined;
+  }
+
+  /** Checks the request against the declared prefixes, which can change while it runs. */
+  #checkScope(): void {
+    const { map, isSharded } = this.#topology;
+    const [head] = this.#intervals;
+    if (map === this.#map || head === undefined) return;
+    const { access, ranges } = this.#request;
+    const isKey = ranges.length === 1 && ranges[0]?.end === null;
+    const intervals = isKey ? this.#intervals : this.#intervals.filter(hasKeys);
+    const isAtomic = !isKey && isSharded && access !== "read";
+    const crossing = isAtomic ? findCrossing(map.prefixes, intervals) : null;
+    if (crossing !== null) {
+      const names = crossing.map(describePartition).join(" and ");
+      throw new ReplicaError(
+        "CROSS_PARTITION",
+        `the request must be atomic, but touches several partitions: ${names}`,
+      );
+    }
+    const [one = keyInterval(head.start)] = intervals;
+    // Other partitions lie between the keys of the default one.
+    const isScattered = isAtomic && partitionOf(map.prefixes, one.start).isDefault;
+    this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
+    this.#map = map;
+  }
+
+  #atOwners<T>(
+    deadline: Deadline,
+    read: (shards: readonly ShardClient[]) => Promise<T>,
+  ): Promise<T> {
+    if (this.#scope === null) return read([this.#topology.home]);
+    return this.#router.reads.atOwners(this.#scope, deadline, (pieces) => read(shardsOf(pieces)));
+  }
+
+  /** One shard reads at its own latest revision. Several read at a common one. */
+  async #readLatest<T extends GetResult | ScanResult>(
+    fromOne: (shard: ShardClient, deadline: Deadline) => Promise<T>,
+    atRevision: (revision: Revision) => Promise<T>,
+  ): Promise<T> {
+    const deadline = this.#topology.deadline(READ_MS);
+    for (let floor = this.#floor; ; floor = this.#topology.revision) {
+      const read = await this.#atOwners<T | number>(deadline, async (shards) =>
+        shards.length === 1 && !this.#isPinned
+          ? await fromOne(first(shards), deadline)
+          : floor || highestRevision(shards),
+      );
+      const result = typeof read === "number" ? await atRevision(toRevision(read)) : read;
+      // A compaction can overtake the common revision.
+      if (result.type !== "failed" || floor === this.#topology.revision) return result;
+    }
+  }
+
+  #writableOwner(): ShardClient | null {
+    this.#checkScope();
+    if (this.#scope === null) return this.#topology.home;
+    const pieces = this.#topology.route(this.#scope);
+    if (typeof pieces === "string") return null;
+    const { shard } = first(pieces);
+    return acceptsWrites(stateOf(shard), this.#scope) ? shard : null;
+  }
+
+  /** The shards switch to a new encryption key within a moment, but not at the same one. */
+  #isRetried(shard: ShardClient, code: string): boolean {
+    if (code !== "SEALING_KEY_REPLACED") return code === "WRONG_SHARD";
+    const { sealingKey } = this.#router.setup.driver().status().state.settings;
+    return shard !== this.#topology.own && !isSameKey(sealingKey, shard.report?.sealingKey ?? null);
+  }
+
+  /** Shard 0 decides. A shard that misses the compaction follows later by itself. */
+  async #compact(revision: Revision, deadline: Deadline): Promise<CommandResult> {
+    const { reads } = this.#router;
+    if (!(await reads.exists(revision))) {
+      const failure = reads.failure("REVISION_IN_FUTURE");
+      return { ...failure, current: toRevision(0) };
+    }
+    const compact = async (shard: ShardClient): Promise<CommandResult> => {
+      await shard.advanceTo(revision);
+      return await shard.call(
+        "propose",
+        { command: { type: "compact", revision }, writer: null },
+        deadline,
+      );
+    };
+    const result = await compact(this.#topology.home);
+    const others = this.#topology.shards.filter(
+      ({ position }) => position.compactRevision < revision,
+    );
+    await Promise.all(others.map((shard) => compact(shard).catch(tolerate)));
+    return result;
+  }
+}
+
+/** Ties the idempotency record of a command to a key, so that it moves with that key. */
+function anchored(command: Command, key: string): Command {
+  return command.type === "idempotent" ? { ...command, mark: { ...command.mark, key } } : command;
+}

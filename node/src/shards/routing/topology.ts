@@ -1,0 +1,280 @@
+/**
+ * Which shard has which keys at which revisions, as far as this node knows. It's the union of the
+ * states that the shards report themselves, so it needs no particular shard to be up. It may be
+ * outdated: the fences make that cost a retry.
+ */
+import {
+  ALL_KEYS,
+  covers,
+  findInterval,
+  firstShardState,
+  hasKey,
+  type Interval,
+  overlaps,
+  type ShardEntry,
+  type ShardMap,
+  type ShardState,
+  type Tenure,
+} from "../../kv/index.ts";
+import { ReplicaError } from "../../replica/index.ts";
+import type { Host } from "../host.ts";
+import type { ShardsSetup } from "../ports.ts";
+import { ShardClient } from "../rpc/shard-client.ts";
+import { Deadline, Signal } from "../tasks.ts";
+
+/** The part of an interval that one tenure covers. */
+export interface Piece extends Interval {
+  readonly shard: ShardClient;
+  readonly since: number;
+}
+
+/** A set of shards: bit n is shard n. */
+export type ShardSet = number;
+
+const NO_MAP: ShardMap = {
+  version: 0,
+  shards: [],
+  prefixes: [],
+  wantedPrefixes: [],
+  balances: true,
+  retainMs: 0,
+  goal: null,
+  move: null,
+  cancelReason: "",
+  last: null,
+};
+const FIRST_STATES = { home: firstShardState(0, NO_MAP), other: firstShardState(1, NO_MAP) };
+const LATEST = Number.POSITIVE_INFINITY;
+
+/** A shard's state. One that hasn't reported yet owns nothing. */
+export function stateOf({ number, position }: ShardClient): ShardState {
+  return position.state ?? FIRST_STATES[number === 0 && position.index > 0 ? "home" : "other"];
+}
+
+export class Topology {
+  /** This node's shard, even if the map doesn't have it. */
+  readonly own: ShardClient;
+  /** By number. Empty on a further shard that hasn't joined a store. */
+  shards: readonly ShardClient[] = [];
+  /** The newest one that any shard has. */
+  map: ShardMap = NO_MAP;
+  /** Grows whenever a tenure begins or ends. */
+  layout = 0;
+  /** Notified when any shard's state changes, and at each tick. */
+  readonly changed: Signal = new Signal();
+  /** Called with the keys that have changed hands, before any later revision is used. */
+  readonly listeners: Set<(moved: readonly Interval[]) => void> = new Set();
+  readonly #setup: ShardsSetup;
+  readonly #host: Host;
+  #isClosed = false;
+
+  constructor(setup: ShardsSetup, host: Host) {
+    this.#setup = setup;
+    this.#host = host;
+    this.own = this.#createClient(setup.shard, setup.clusterId, host);
+  }
+
+  get isSharded(): boolean {
+    return this.shards.length > 1;
+  }
+
+  /** Shard 0. @throws ReplicaError NOT_BOOTSTRAPPED */
+  get home(): ShardClient {
+    const [home] = this.shards;
+    if (home !== undefined) return home;
+    throw new ReplicaError(
+      "NOT_BOOTSTRAPPED",
+      `shard ${this.own.number} hasn't joined a store yet`,
+    );
+  }
+
+  /** The highest revision that any shard is known to have reached. */
+  get revision(): number {
+    return highestRevision(this.shards);
+  }
+
+  deadline(ms: number): Deadline {
+    return new Deadline(this.#setup.runtime, ms);
+  }
+
+  tick(): void {
+    for (const shard of new Set([this.own, ...this.shards])) shard.tick();
+    this.changed.notify();
+  }
+
+  /** Follows the map's shards and their members. */
+  connect(): void {
+    if (this.#isClosed) return;
+    const { own } = this;
+    const ownEntry = { clusterId: own.clusterId, members: this.#host.members() };
+    const isAlone = own.number === 0 && this.map.shards.length <= 1;
+    const entries: readonly Omit<ShardEntry, "phase">[] = isAlone ? [ownEntry] : this.map.shards;
+    const before = this.shards;
+    this.shards = entries.map((entry, number) => {
+      const known = [own, ...before].find(
+        (one) => one.number === number && one.clusterId === entry.clusterId,
+      );
+      const shard = known ?? this.#createClient(number, entry.clusterId, null);
+      shard.connect(shard === own ? ownEntry : entry);
+      return shard;
+    });
+    const removed = before.filter((one) => !this.shards.includes(one));
+    for (const shard of removed) if (shard !== own) shard.close();
+    if (removed.length > 0 || before.length !== entries.length) this.#relayout([ALL_KEYS]);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const shard of [this.own, ...this.shards]) shard.close();
+    this.changed.notify();
+  }
+
+  /**
+   * Splits an interval among its tenures at a revision, by default the current ones.
+   * @returns the pieces in order, or the first key that no known tenure covers
+   */
+  route({ start, end }: Interval, revision: number = LATEST): readonly Piece[] | string {
+    const pieces: Piece[] = [];
+    for (let key = start; key < end; ) {
+      const piece = this.#pieceAt({ start: key, end }, revision);
+      if (piece === null) return key;
+      pieces.push(piece);
+      key = piece.end;
+    }
+    return pieces;
+  }
+
+  /** Whether a key's history at a revision, for which `route` found no tenure, no longer exists. */
+  isForgotten(key: string, revision: number): boolean {
+    const later = this.#tenuresOf(key).find(({ since }) => since > revision);
+    if (later === undefined) return false;
+    return (this.shards[later.source]?.position.revision ?? LATEST) >= later.since;
+  }
+
+  /**
+   * Waits for news about a key that can't be served now, as between a release and its adoption.
+   * @throws ReplicaError SHARD_UNAVAILABLE if the shard that it waits for is down, or too slow
+   */
+  async awaitOwner(key: string, deadline: Deadline): Promise<void> {
+    const last = this.#tenuresOf(key).at(-1);
+    const expected = last === undefined ? undefined : this.shards[last.holder];
+    const suspects =
+      expected === undefined
+        ? this.shards.filter((one) => one.position.index === 0 || one.isDown)
+        : [expected];
+    const [first = this.home] = suspects;
+    if (first.isDown && suspects.every(({ isDown }) => isDown)) throw first.unavailable();
+    if (deadline.hasPassed) throw first.unavailable("it didn't take the request in time");
+    await this.changed.wait();
+  }
+
+  /** Like `awaitOwner`, for a revision that isn't forgotten. */
+  async awaitHistory(key: string, revision: number, deadline: Deadline): Promise<void> {
+    const later = this.#tenuresOf(key).find(({ since }) => since > revision);
+    const source = later && this.shards[later.source];
+    if (source?.isDown) throw source.unavailable();
+    await this.awaitOwner(key, deadline);
+  }
+
+  /** The shards that may have events in an interval from a revision on. */
+  holders(interval: Interval, from: number = LATEST): ShardSet {
+    const all = (1 << this.shards.length) - 1;
+    const placed: Interval[] = [];
+    let set = 0;
+    const add = (shard: number, { since, source }: Tenure): void => {
+      set |= (1 << shard) | (since > from ? 1 << source : 0);
+    };
+    for (const shard of this.shards) {
+      const { owned, past } = stateOf(shard);
+      for (const tenure of owned.filter((one) => overlaps(one, interval))) {
+        add(shard.number, tenure);
+        placed.push(tenure);
+      }
+      for (const tenure of past.filter((one) => overlaps(one, interval))) {
+        const target = this.shards[tenure.target];
+        const isInTransit = target !== undefined && stateOf(target).adopted < tenure.move;
+        if (isInTransit) placed.push(tenure);
+        if (isInTransit || tenure.until > from) set |= 1 << tenure.target;
+        if (tenure.until > from) add(shard.number, tenure);
+      }
+    }
+    return covers(placed, interval) ? set & all : all;
+  }
+
+  membersOf(set: ShardSet): readonly ShardClient[] {
+    return this.shards.filter(({ number }) => set & (1 << number));
+  }
+
+  /** Of two claims, the later one wins: the earlier one's shard just hasn't reported its end. */
+  #pieceAt({ start, end }: Interval, revision: number): Piece | null {
+    let found: Piece | null = null;
+    for (const shard of this.shards) {
+      const { owned, past } = stateOf(shard);
+      let tenure = findInterval(owned, start);
+      if (revision !== LATEST && (tenure === undefined || tenure.since > revision)) {
+        tenure = past.find(
+          (one) => one.since <= revision && revision <= one.until && hasKey(one, start),
+        );
+      }
+      if (tenure === undefined || (found !== null && found.since >= tenure.since)) continue;
+      found = { start, end: tenure.end < end ? tenure.end : end, shard, since: tenure.since };
+    }
+    return found;
+  }
+
+  /** Oldest first, each with the shard that has the key now or got it next. */
+  #tenuresOf(key: string): readonly (Tenure & { readonly holder: number })[] {
+    const tenures = this.shards.flatMap((shard) => {
+      const { owned, past } = stateOf(shard);
+      return [
+        ...owned.filter((one) => hasKey(one, key)).map((one) => ({ ...one, holder: shard.number })),
+        ...past.filter((one) => hasKey(one, key)).map((one) => ({ ...one, holder: one.target })),
+      ];
+    });
+    return tenures.sort((one, other) => one.since - other.since);
+  }
+
+  #createClient(number: number, clusterId: string, host: Host | null): ShardClient {
+    const shard: ShardClient = new ShardClient(this.#setup, {
+      number,
+      clusterId,
+      local: host?.handlers ?? null,
+      onState: (before) => this.#onState(before, stateOf(shard)),
+    });
+    return shard;
+  }
+
+  #onState(before: ShardState | null, now: ShardState): void {
+    if (now.map.version > this.map.version) {
+      this.map = now.map;
+      this.connect();
+    }
+    // A shard that was out of reach may have released a range and forgotten it since.
+    if (
+      before === null ||
+      (before.floor !== now.floor && before.decided.move !== now.decided.move)
+    ) {
+      this.#relayout([ALL_KEYS]);
+    } else if (layoutOf(before) !== layoutOf(now)) {
+      this.#relayout(now.past.filter(({ move }) => move > before.decided.move));
+    }
+    this.changed.notify();
+  }
+
+  #relayout(moved: readonly Interval[]): void {
+    this.layout += 1;
+    for (const listener of this.listeners) listener(moved);
+  }
+}
+
+function layoutOf({ decided, adopted, owned, past }: ShardState): string {
+  return `${decided.move} ${adopted} ${owned.length} ${past.length}`;
+}
+
+export function highestRevision(shards: readonly ShardClient[]): number {
+  return shards.reduce((most, { position }) => Math.max(most, position.revision), 0);
+}
+
+export function shardsOf(pieces: readonly Piece[]): readonly ShardClient[] {
+  return [...new Set(pieces.map(({ shard }) => shard))];
+}

@@ -1,0 +1,191 @@
+/** A router's connection to one member of a shard. It reconnects, but never repeats a call. */
+import { ByteReader, ByteWriter } from "../../codec/index.ts";
+import type { ShardPosition } from "../../replica/index.ts";
+import type { Channel, ChannelHandlers, ShardAddress, ShardsSetup } from "../ports.ts";
+import { TICK_MS } from "../tasks.ts";
+import {
+  type Failure,
+  FORMATS,
+  FRAME_BYTES,
+  failureFormat,
+  type Method,
+  methodFormat,
+  REPORT_MS,
+  RETRY,
+  type Report,
+  type RequestOf,
+  type ResponseOf,
+  trailerFormat,
+} from "./calls.ts";
+
+const RECONNECT_MS = 250;
+/** The member gets this long to report a missed deadline itself, which says more. */
+const DEADLINE_GRACE_MS = 250;
+
+/** The error of a call that was sent to another node. */
+export class CallError extends Error {
+  override readonly name = "CallError";
+  readonly code: string;
+
+  constructor({ code, message }: Failure) {
+    super(message);
+    this.code = code || "INTERNAL";
+  }
+}
+
+interface Pending {
+  readonly method: Method;
+  readonly endsAtMs: number;
+  resolve(response: ResponseOf<Method>): void;
+  reject(error: CallError): void;
+}
+
+export interface LinkListener {
+  /** Called before the callers of the frame continue. */
+  onPosition(position: ShardPosition): void;
+  /** `report` or `problem` has changed. */
+  onStatus(): void;
+}
+
+export class Link {
+  readonly address: ShardAddress;
+  /** The member's latest report. null while it isn't connected. */
+  report: Report | null = null;
+  /** Why the last attempt to connect failed. null if it didn't. */
+  problem: string | null = null;
+  /** How far the member has applied its log. */
+  index = 0;
+  readonly #setup: ShardsSetup;
+  readonly #listener: LinkListener;
+  readonly #pending = new Map<number, Pending>();
+  #channel: Channel | null = null;
+  #state: ShardPosition["state"] = null;
+  #frame: ByteWriter | null = null;
+  #lastId = 0;
+  /** Counted in ticks, so that a pause of this process doesn't look like the member's silence. */
+  #silentMs = 0;
+  #isDialing = false;
+  #isClosed = false;
+
+  constructor(address: ShardAddress, setup: ShardsSetup, listener: LinkListener) {
+    this.address = address;
+    this.#setup = setup;
+    this.#listener = listener;
+    void this.#connect();
+  }
+
+  /** @throws CallError; its code is OUTCOME_UNKNOWN if a proposal got no response */
+  call<M extends Method>(
+    method: M,
+    request: RequestOf<M>,
+    { deadlineMs, minIndex }: { readonly deadlineMs: number; readonly minIndex: number },
+  ): Promise<ResponseOf<M>> {
+    const { runtime } = this.#setup;
+    if (this.#frame === null) runtime.defer(this.#flush);
+    this.#frame ??= new ByteWriter(1024, "pooled");
+    const frame = this.#frame;
+    const start = frame.length;
+    this.#lastId += 1;
+    try {
+      methodFormat.write(frame.u64(this.#lastId), method);
+      FORMATS[method][0].write(frame.u64(deadlineMs).u64(minIndex), request);
+    } catch (error) {
+      // The other calls of the frame must stay intact.
+      this.#frame = new ByteWriter().raw(frame.finish().subarray(0, start));
+      throw error;
+    }
+    if (frame.length >= FRAME_BYTES) this.#flush();
+    const endsAtMs = runtime.monotonicMs() + deadlineMs + DEADLINE_GRACE_MS;
+    return new Promise((resolve, reject) =>
+      this.#pending.set(this.#lastId, { method, endsAtMs, resolve, reject }),
+    );
+  }
+
+  tick(): void {
+    this.#silentMs += TICK_MS;
+    const nowMs = this.#setup.runtime.monotonicMs();
+    this.#abandon("it didn't respond in time", ({ endsAtMs }) => endsAtMs <= nowMs);
+    if (this.#channel === null) {
+      if (!this.#isDialing && this.#silentMs >= RECONNECT_MS) void this.#connect();
+    } else if (this.#silentMs > 2 * REPORT_MS + 2 * this.#setup.electionTimeoutMs) {
+      this.problem = `silent for ${this.#silentMs} ms`;
+      this.#channel.close(this.problem);
+    }
+  }
+
+  /** Fails the calls that can safely go to another member. */
+  abandonReads(why: string): void {
+    this.#abandon(why, ({ method }) => method !== "propose");
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#channel?.close("the connection is no longer needed");
+  }
+
+  async #connect(): Promise<void> {
+    this.#isDialing = true;
+    this.problem = await this.#setup.network.connect(this.address, (one) => this.#accept(one));
+    this.#isDialing = false;
+    this.#silentMs = 0;
+    if (this.#isClosed) this.close();
+    else this.#listener.onStatus();
+  }
+
+  #accept(channel: Channel): ChannelHandlers {
+    this.#channel = channel;
+    this.#state = null;
+    return {
+      onFrame: (frame) => this.#receive(frame),
+      onClosed: (reason) => {
+        this.#channel = null;
+        this.#frame = null;
+        this.#silentMs = RECONNECT_MS;
+        this.report = null;
+        this.#abandon(`the connection broke: ${reason}`, () => true);
+        this.#listener.onStatus();
+      },
+    };
+  }
+
+  readonly #flush = (): void => {
+    if (this.#frame !== null) this.#channel?.send(this.#frame.finish());
+    this.#frame = null;
+  };
+
+  /** No caller gets a response without its trailer. */
+  #receive(frame: Uint8Array): void {
+    const reader = new ByteReader(frame);
+    const responses: [number, ResponseOf<Method> | CallError][] = [];
+    for (let id = reader.u64(); id !== 0; id = reader.u64()) {
+      const [, format] = FORMATS[methodFormat.read(reader)];
+      responses.push([
+        id,
+        reader.u8() === 1 ? format.read(reader) : new CallError(failureFormat.read(reader)),
+      ]);
+    }
+    const { position, report } = trailerFormat.read(reader);
+    reader.end();
+    this.#silentMs = 0;
+    this.#state = position.state ?? this.#state;
+    this.index = position.index;
+    this.report = report ?? this.report;
+    this.#listener.onPosition({ ...position, state: this.#state });
+    if (report !== null) this.#listener.onStatus();
+    for (const [id, response] of responses) {
+      const pending = this.#pending.get(id);
+      this.#pending.delete(id);
+      if (response instanceof CallError) pending?.reject(response);
+      else pending?.resolve(response);
+    }
+  }
+
+  #abandon(message: string, isAbandoned: (pending: Pending) => boolean): void {
+    for (const [id, pending] of this.#pending) {
+      if (!isAbandoned(pending)) continue;
+      this.#pending.delete(id);
+      const code = pending.method === "propose" ? "OUTCOME_UNKNOWN" : RETRY;
+      pending.reject(new CallError({ code, message }));
+    }
+  }
+}

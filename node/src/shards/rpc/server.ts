@@ -1,0 +1,171 @@
+/** Serves the calls of routers, and keeps each of them informed about this shard (calls.ts). */
+import { ByteReader, ByteWriter } from "../../codec/index.ts";
+import type { ShardPosition } from "../../replica/index.ts";
+import type { Channel, ChannelHandlers, ShardsSetup } from "../ports.ts";
+import { codeOf, Signal, tolerate } from "../tasks.ts";
+import {
+  FORMATS,
+  FRAME_BYTES,
+  failureFormat,
+  type Handlers,
+  type Method,
+  methodFormat,
+  NEED_LEADER,
+  RETRY,
+  type Report,
+  type RequestOf,
+  trailerFormat,
+} from "./calls.ts";
+
+/** With more unsent bytes, for one router or for all, reads are rejected. */
+const BACKLOG_BYTES_MAX = { session: 4 * 1024 * 1024, server: 16 * 1024 * 1024 };
+
+interface Session {
+  readonly channel: Channel;
+  /** The next frame, without its trailer. */
+  frame: ByteWriter | null;
+  sentStateIndex: number;
+}
+
+interface Call<M extends Method> {
+  readonly id: number;
+  readonly method: M;
+  readonly deadlineMs: number;
+  /** The router has seen the shard at this index, and must not see it go back. */
+  readonly minIndex: number;
+  readonly request: RequestOf<M>;
+}
+
+export class ShardServer {
+  readonly #setup: ShardsSetup;
+  readonly #handlers: Handlers;
+  readonly #sessions = new Set<Session>();
+  readonly #flushed = new Signal();
+  #report: Report | null = null;
+  #index = 0;
+  #backlogBytes = 0;
+  #proposals = 0;
+  #isFlushDue = false;
+
+  constructor(setup: ShardsSetup, handlers: Handlers) {
+    this.#setup = setup;
+    this.#handlers = handlers;
+  }
+
+  accept(channel: Channel): ChannelHandlers {
+    const session: Session = { channel, frame: null, sentStateIndex: 0 };
+    this.#sessions.add(session);
+    this.#flush([session], this.#report);
+    return {
+      onFrame: (frame) => this.#receive(session, frame),
+      onClosed: () => this.#sessions.delete(session),
+    };
+  }
+
+  /** Sends a report, and the shard's position, to all routers. */
+  publish(report: Report): void {
+    this.#report = report;
+    this.#flush([...this.#sessions], report);
+  }
+
+  /** Resolves when every proposal so far has its response. */
+  async idle(): Promise<void> {
+    while (this.#proposals > 0 || this.#isFlushDue) await this.#flushed.wait();
+  }
+
+  close(reason: string): void {
+    for (const { channel } of this.#sessions) channel.close(reason);
+    this.#sessions.clear();
+  }
+
+  #receive(session: Session, frame: Uint8Array): void {
+    const reader = new ByteReader(frame);
+    while (reader.remaining > 0) {
+      const id = reader.u64();
+      const method = methodFormat.read(reader);
+      const deadlineMs = reader.u64();
+      const minIndex = reader.u64();
+      const request = FORMATS[method][0].read(reader);
+      void this.#serve(session, { id, method, deadlineMs, minIndex, request });
+    }
+  }
+
+  async #serve<M extends Method>(session: Session, call: Call<M>): Promise<void> {
+    const { method, request, deadlineMs, minIndex } = call;
+    const isProposal = method === "propose";
+    if (isProposal) this.#proposals += 1;
+    try {
+      if (!NEED_LEADER.has(method) && minIndex > this.#index && minIndex > this.#position().index) {
+        await this.#handlers.readBarrier(null, deadlineMs);
+      }
+      const response = await this.#handlers[method](request, deadlineMs);
+      const frame = this.#begin(session, call);
+      if (isProposal || !this.#isCongested(session))
+        FORMATS[method][1].write(frame.u8(1), response);
+      else
+        failureFormat.write(frame.u8(0), { code: RETRY, message: "its connection is congested" });
+      if (frame.length >= FRAME_BYTES) this.#flush([session], null);
+    } catch (error) {
+      const code = codeOf(error);
+      if (code === "") this.#setup.log.warn({ err: error, method }, "a router's call failed");
+      const message = error instanceof Error ? error.message : String(error);
+      failureFormat.write(this.#begin(session, call).u8(0), { code, message });
+    } finally {
+      if (isProposal) this.#proposals -= 1;
+    }
+  }
+
+  /** A router that has read everything so far is served even if others aren't reading. */
+  #isCongested({ channel }: Session): boolean {
+    const isShort = this.#backlogBytes > BACKLOG_BYTES_MAX.server;
+    return channel.backlogBytes() > (isShort ? 0 : BACKLOG_BYTES_MAX.session);
+  }
+
+  #begin(session: Session, { id, method }: Pick<Call<Method>, "id" | "method">): ByteWriter {
+    session.frame ??= new ByteWriter(1024, "pooled");
+    methodFormat.write(session.frame.u64(id), method);
+    if (!this.#isFlushDue) this.#setup.runtime.defer(this.#flushAll);
+    this.#isFlushDue = true;
+    return session.frame;
+  }
+
+  readonly #flushAll = (): void => {
+    this.#isFlushDue = false;
+    this.#flush(
+      [...this.#sessions].filter(({ frame }) => frame !== null),
+      null,
+    );
+    this.#flushed.notify();
+  };
+
+  #flush(sessions: readonly Session[], report: Report | null): void {
+    if (sessions.length === 0) return;
+    let position: ShardPosition;
+    try {
+      position = this.#position();
+    } catch (error) {
+      tolerate(error);
+      this.close("this node can't read its state");
+      return;
+    }
+    for (const session of sessions) {
+      const frame = (session.frame ?? new ByteWriter(512, "pooled")).u64(0);
+      const isKnown = session.sentStateIndex === position.stateIndex;
+      trailerFormat.write(frame, {
+        position: isKnown ? { ...position, state: null } : position,
+        report,
+      });
+      session.frame = null;
+      session.sentStateIndex = position.stateIndex;
+      session.channel.send(frame.finish());
+    }
+    this.#backlogBytes = 0;
+    for (const { channel } of this.#sessions) this.#backlogBytes += channel.backlogBytes();
+  }
+
+  #position(): ShardPosition {
+    const position = this.#setup.driver().reader.position();
+    this.#index = position.index;
+    return position;
+  }
+}

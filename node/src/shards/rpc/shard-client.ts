@@ -1,0 +1,313 @@
+/**
+ * One shard, as a router sees it. Calls go to the local replica if it's this node's shard, and
+ * otherwise to the leader. Whichever member serves them, `position` only moves forward, and it's
+ * never older than a response.
+ */
+import type { CommandResult, ShardEntry, ShardMember, ShardStep } from "../../kv/index.ts";
+import { ReplicaError, type ShardPosition } from "../../replica/index.ts";
+import type { ShardsSetup } from "../ports.ts";
+import { BACKGROUND_MS, codeOf, Deadline, Signal, sleep, TICK_MS, tolerate } from "../tasks.ts";
+import {
+  type Handlers,
+  type Method,
+  NEED_LEADER,
+  RETRY,
+  type Report,
+  type RequestOf,
+  type ResponseOf,
+} from "./calls.ts";
+import { CallError, Link } from "./link.ts";
+
+/** A shard is down after this many election timeouts without a leader. */
+const DOWN_TIMEOUTS = 4;
+const RETRY_MS = 10;
+/** The member has done nothing, and another one may be able to. */
+const RETRIED: ReadonlySet<string> = new Set([
+  RETRY,
+  "NO_LEADER",
+  "SHUTTING_DOWN",
+  "STARTING",
+  "REMOVED",
+  "CORRUPT",
+  "NEWER_VERSION",
+  "STALENESS_EXCEEDED",
+]);
+const PASSED_ON = [
+  "OVERLOADED",
+  "OUTCOME_UNKNOWN",
+  "DEADLINE_EXCEEDED",
+  "UPGRADE_PENDING",
+] as const;
+
+export interface ShardClientOptions {
+  readonly number: number;
+  readonly clusterId: string;
+  /** Set for this node's own shard. */
+  readonly local: Handlers | null;
+  /** `position.state` has changed. Nothing else has seen the new revision yet. */
+  onState(before: ShardPosition["state"]): void;
+}
+
+export class ShardClient {
+  readonly number: number;
+  readonly clusterId: string;
+  position: ShardPosition = {
+    index: 0,
+    revision: 0,
+    compactRevision: 0,
+    stateIndex: 0,
+    state: null,
+  };
+  /** The latest report of a leader. It stays while the shard is down. */
+  report: Report | null = null;
+  readonly #setup: ShardsSetup;
+  readonly #options: ShardClientOptions;
+  readonly #links = new Map<string, Link>();
+  readonly #changed = new Signal();
+  readonly #followers = new Set<() => void>();
+  /** To the leader, or else to a member that knows one. */
+  #best: Link | null = null;
+  #leaderlessMs = 0;
+  #observing: Promise<void> | null = null;
+  readonly #barriers = new Map<number, Promise<unknown>>();
+  #advancing: Promise<unknown> | null = null;
+  #wantedRevision = 0;
+  #isPolling = false;
+  #isClosed = false;
+
+  constructor(setup: ShardsSetup, options: ShardClientOptions) {
+    this.number = options.number;
+    this.clusterId = options.clusterId;
+    this.#setup = setup;
+    this.#options = options;
+  }
+
+  get links(): readonly Link[] {
+    return [...this.#links.values()];
+  }
+
+  get leader(): string | null {
+    return this.#best?.report?.role === "leader" ? this.#best.address.name : null;
+  }
+
+  /** Requests that need a leader fail at once. During an ordinary election, they wait. */
+  get isDown(): boolean {
+    if (this.#isClosed || this.#leaderlessMs > DOWN_TIMEOUTS * this.#setup.electionTimeoutMs)
+      return true;
+    const isRemote = this.#options.local === null;
+    return isRemote && this.#best === null && this.links.every(({ problem }) => problem !== null);
+  }
+
+  unavailable(why: string = this.#problem()): ReplicaError {
+    return new ReplicaError("SHARD_UNAVAILABLE", `shard ${this.number} is unavailable: ${why}`);
+  }
+
+  /** Connects to these members, and to those that the leader has reported. */
+  connect({ members }: Pick<ShardEntry, "members">): void {
+    const nameOf = ({ name, peerAddress }: ShardMember): string => `${name} ${peerAddress}`;
+    const all = [...members, ...(this.#best?.report ?? this.report ?? { members }).members];
+    const wanted = new Map(all.map((member) => [nameOf(member), member]));
+    for (const [name, link] of this.#links) {
+      if (wanted.delete(name)) continue;
+      link.close();
+      this.#links.delete(name);
+    }
+    for (const [name, member] of wanted) {
+      const link = new Link({ ...member, clusterId: this.clusterId }, this.#setup, {
+        onPosition: (position) => this.#options.local === null && this.#observe(position),
+        onStatus: () => this.#choose(),
+      });
+      this.#links.set(name, link);
+    }
+  }
+
+  tick(): void {
+    for (const link of this.#links.values()) link.tick();
+    const isLocal = this.#options.local !== null;
+    const hasLeader = isLocal
+      ? this.#setup.driver().status().raft.leader !== null
+      : this.#best !== null;
+    const wasDown = this.isDown;
+    this.#leaderlessMs = hasLeader ? 0 : this.#leaderlessMs + TICK_MS;
+    if (this.isDown && !wasDown)
+      for (const link of this.links) link.abandonReads("it has no leader");
+    this.#changed.notify();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const link of this.#links.values()) link.close();
+    this.#links.clear();
+    this.#choose();
+  }
+
+  /** Reads the position of the local replica. */
+  refresh(): void {
+    this.#observe(this.#setup.driver().reader.position());
+  }
+
+  /**
+   * Makes a call, and repeats it while that is safe and the shard isn't down.
+   * @throws ReplicaError SHARD_UNAVAILABLE, or as the method of `ReplicaPort`
+   */
+  call<M extends Method>(
+    method: M,
+    request: RequestOf<M>,
+    deadline: Deadline,
+  ): Promise<ResponseOf<M>> {
+    const { local } = this.#options;
+    if (local === null) return this.callLeader(method, request, deadline);
+    if (this.isDown && NEED_LEADER.has(method)) return Promise.reject(this.unavailable());
+    return this.#callLocal(local[method], request, deadline);
+  }
+
+  /** Like `call`, but it goes to the leader also for this node's own shard. */
+  async callLeader<M extends Method>(
+    method: M,
+    request: RequestOf<M>,
+    deadline: Deadline,
+  ): Promise<ResponseOf<M>> {
+    for (;;) {
+      const link = this.#best ?? (await this.#awaitLink(method, deadline));
+      try {
+        return await link.call(method, request, {
+          deadlineMs: deadline.leftMs,
+          minIndex: this.position.index,
+        });
+      } catch (error) {
+        if (!(error instanceof CallError)) throw error;
+        const isRetried = RETRIED.has(error.code) && !deadline.hasPassed && !this.isDown;
+        if (!isRetried) throw this.#toError(method, error);
+      }
+      await sleep(this.#setup.runtime, RETRY_MS);
+    }
+  }
+
+  /** Proposes a step. It has no effect if the result is `failed`. */
+  step(step: ShardStep, deadline: Deadline = this.#background()): Promise<CommandResult> {
+    return this.call("propose", { command: { type: "shard", step }, writer: null }, deadline);
+  }
+
+  /** Afterwards, `position` has all acknowledged writes. Calls of one turn share a barrier. */
+  readBarrier(deadline: Deadline): Promise<unknown> {
+    const similar = Math.ceil(deadline.leftMs / 100);
+    const barrier =
+      this.#barriers.get(similar) ??
+      new Promise<void>((resolve) => this.#setup.runtime.defer(resolve)).then(() => {
+        this.#barriers.delete(similar);
+        return this.call("readBarrier", null, deadline);
+      });
+    this.#barriers.set(similar, barrier);
+    return barrier;
+  }
+
+  /** @param revision one that some shard has reached; a client's number could use them all up */
+  async advanceTo(revision: number): Promise<void> {
+    this.#wantedRevision = Math.max(this.#wantedRevision, revision);
+    while (this.position.revision < revision) {
+      this.#advancing ??= this.call("advance", this.#wantedRevision, this.#background()).finally(
+        () => {
+          this.#advancing = null;
+        },
+      );
+      await this.#advancing;
+    }
+  }
+
+  /** Keeps `position` current, and calls `listener` regularly, until the result is called. */
+  follow(listener: () => void): () => void {
+    this.#followers.add(listener);
+    if (!this.#isPolling) void this.#poll();
+    return () => this.#followers.delete(listener);
+  }
+
+  async #poll(): Promise<void> {
+    this.#isPolling = true;
+    for (let seen = 0; this.#followers.size > 0 && !this.#isClosed; ) {
+      try {
+        await this.call("awaitRevision", seen, this.#background());
+      } catch (error) {
+        tolerate(error);
+        await sleep(this.#setup.runtime, TICK_MS);
+      }
+      seen = this.position.revision;
+      for (const listener of this.#followers) listener();
+    }
+    this.#isPolling = false;
+  }
+
+  async #callLocal<M extends Method>(
+    handler: Handlers[M],
+    request: RequestOf<M>,
+    deadline: Deadline,
+  ): Promise<ResponseOf<M>> {
+    let response: ResponseOf<M>;
+    try {
+      response = await handler(request, deadline.leftMs);
+    } catch (error) {
+      throw codeOf(error) === "NO_LEADER" ? this.unavailable() : error;
+    }
+    // The calls that end together share one read of the position, which follows all of them.
+    this.#observing ??= Promise.resolve().then(() => {
+      this.#observing = null;
+      this.refresh();
+    });
+    await this.#observing;
+    return response;
+  }
+
+  async #awaitLink(method: Method, deadline: Deadline): Promise<Link> {
+    const isCurrent = (link: Link): boolean =>
+      link.report !== null && link.index >= this.position.index;
+    for (;;) {
+      const link = this.#best ?? (NEED_LEADER.has(method) ? undefined : this.links.find(isCurrent));
+      if (link !== undefined) return link;
+      if (this.isDown || deadline.hasPassed) throw this.unavailable();
+      await this.#changed.wait();
+    }
+  }
+
+  #toError(method: Method, { code, message }: CallError): ReplicaError {
+    const isUnknown = method === "propose" && !RETRIED.has(code);
+    const known = PASSED_ON.find((one) => one === code) ?? (isUnknown ? "OUTCOME_UNKNOWN" : null);
+    return known === null
+      ? this.unavailable(message)
+      : new ReplicaError(known, `shard ${this.number}: ${message}`);
+  }
+
+  #observe(position: ShardPosition): void {
+    const before = this.position;
+    if (position.index <= before.index) return;
+    this.position = position;
+    if (position.stateIndex !== before.stateIndex) this.#options.onState(before.state);
+  }
+
+  #choose(): void {
+    const before = this.#best;
+    let best: Link | null = null;
+    for (const link of this.#links.values()) if (rankOf(link) > rankOf(best)) best = link;
+    this.#best = best;
+    if (best?.report?.role === "leader") this.report = best.report;
+    if (best !== null && this.#options.local === null) this.#leaderlessMs = 0;
+    if (best !== before) before?.abandonReads("its leader has changed");
+    this.#changed.notify();
+  }
+
+  #problem(): string {
+    const { links } = this;
+    const [first] = links;
+    if (first === undefined || links.some(({ report }) => report !== null))
+      return "it has no leader";
+    return `no member responds (${first.address.name}: ${first.problem ?? "connecting"})`;
+  }
+
+  #background(): Deadline {
+    return new Deadline(this.#setup.runtime, BACKGROUND_MS);
+  }
+}
+
+function rankOf(link: Link | null): number {
+  const report = link?.report ?? null;
+  if (report === null || report.role === "leaderless") return 0;
+  return 2 * report.term + Number(report.role === "leader");
+}

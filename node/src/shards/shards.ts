@@ -1,0 +1,194 @@
+/** Sharding on one node: it connects the router, the server and the leader's background work. */
+import { isSameKey, type ShardState } from "../kv/index.ts";
+import type {
+  MemberAnnouncement,
+  OtherShards,
+  PrefixUsage,
+  ReplicaPort,
+} from "../replica/index.ts";
+import { ShardAdmin } from "./admin.ts";
+import type { Hotspot } from "./balancing/balancer.ts";
+import { Coordinator } from "./balancing/coordinator.ts";
+import { Host } from "./host.ts";
+import { Mover } from "./moves/mover.ts";
+import type { ShardsSetup } from "./ports.ts";
+import { ShardedLeases } from "./routing/leases.ts";
+import { Reads } from "./routing/reads.ts";
+import { RoutedReplica, type RoutedRequest, type Router } from "./routing/routed-replica.ts";
+import { Topology } from "./routing/topology.ts";
+import { REPORT_MS, type Report } from "./rpc/calls.ts";
+import { ShardServer } from "./rpc/server.ts";
+import type { ShardClient } from "./rpc/shard-client.ts";
+import { sleep, TICK_MS, tolerate } from "./tasks.ts";
+
+export class Shards implements Router, OtherShards {
+  readonly setup: ShardsSetup;
+  readonly topology: Topology;
+  readonly reads: Reads;
+  readonly leases: ShardedLeases;
+  readonly admin: ShardAdmin;
+  readonly #host: Host;
+  readonly #server: ShardServer;
+  readonly #coordinator: Coordinator;
+  #published: { role: Report["role"]; stateIndex: number; atMs: number } | null = null;
+  #applied: ShardState | undefined;
+  #usage: readonly PrefixUsage[] | null = null;
+  #stopTicks: (() => void) | null = null;
+  #isLeaving = false;
+
+  /** It doesn't use the driver before `start`. */
+  constructor(setup: ShardsSetup) {
+    this.setup = setup;
+    this.#host = new Host(setup);
+    this.#server = new ShardServer(setup, this.#host.handlers);
+    this.topology = new Topology(setup, this.#host);
+    this.reads = new Reads(this.topology);
+    this.leases = new ShardedLeases(this.topology, this.reads);
+    this.admin = new ShardAdmin(setup, this.topology);
+    this.#coordinator = new Coordinator(setup, this.topology);
+  }
+
+  start(): void {
+    const { runtime, network, shard } = this.setup;
+    network.serve((channel) => this.#server.accept(channel));
+    this.#stopTicks = runtime.every(TICK_MS, () => this.#tick());
+    this.#tick();
+    const mover = new Mover(this.setup, this.topology);
+    const tasks = [() => mover.stepOwn(), () => mover.stepAsTarget(), () => mover.followClock()];
+    if (shard === 0) tasks.push(() => this.#coordinator.step());
+    for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
+  }
+
+  /** Sends routers to other members, and waits for their writes, at most `waitMs`. */
+  async leave(waitMs: number): Promise<void> {
+    const { runtime } = this.setup;
+    this.#isLeaving = true;
+    this.#publish();
+    await sleep(runtime, TICK_MS);
+    const late = Promise.withResolvers<void>();
+    const cancel = runtime.after(waitMs, late.resolve);
+    await Promise.race([this.#server.idle(), late.promise]);
+    cancel();
+  }
+
+  stop(): void {
+    this.#stopTicks?.();
+    this.#stopTicks = null;
+    this.#server.close("this node is shutting down");
+    this.topology.close();
+  }
+
+  /** Call it after each applied batch. */
+  onApplied(): void {
+    this.#usage = null;
+    this.#host.wake();
+    const { sharding } = this.setup.driver().status().state.settings;
+    if (sharding === this.#applied && this.topology.own.position.index > 0) return;
+    this.#applied = sharding;
+    this.#publish();
+  }
+
+  /** @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
+  port(request: RoutedRequest): ReplicaPort {
+    return new RoutedReplica(this, request);
+  }
+
+  /** Known to the leader of shard 0. */
+  get hotspots(): readonly Hotspot[] {
+    return this.#host.role() === "leader" ? this.#coordinator.hotspots : [];
+  }
+
+  /** The whole store's usage of each prefix with a quota. That of other shards is a moment old. */
+  get usage(): readonly PrefixUsage[] {
+    if (this.#usage !== null) return this.#usage;
+    const reported = this.#others.flatMap(({ report }) => report?.usage ?? []);
+    const byPrefix = Map.groupBy(reported, ({ prefix }) => prefix);
+    const add = (a: PrefixUsage, b: PrefixUsage) => ({
+      keys: a.keys + b.keys,
+      bytes: a.bytes + b.bytes,
+    });
+    this.#usage = this.#host
+      .usage()
+      .map(({ prefix, ...own }) => (byPrefix.get(prefix) ?? []).reduce(add, own));
+    return this.#usage;
+  }
+
+  /** Call it when the prefixes with quotas change. */
+  forgetUsage(): void {
+    this.#usage = null;
+  }
+
+  members(): readonly MemberAnnouncement[] {
+    const links = this.#others.flatMap((shard) => shard.links);
+    return links.map(({ address, report }) => ({
+      name: address.name,
+      announcement: report?.announcement,
+    }));
+  }
+
+  needOlderKeys(): boolean {
+    const { sealingKey } = this.setup.driver().status().state.settings;
+    const isDone = ({ report }: ShardClient): boolean =>
+      report?.isReencrypted === true && isSameKey(report.sealingKey, sealingKey);
+    // A shard that hasn't joined yet doesn't know what its store needs.
+    return this.topology.shards.length === 0 || !this.#others.every(isDone);
+  }
+
+  remainingMs(lease: bigint): Promise<number> {
+    return this.leases.remainingMs(lease);
+  }
+
+  get #others(): readonly ShardClient[] {
+    return this.topology.shards.filter((shard) => shard !== this.topology.own);
+  }
+
+  #tick(): void {
+    this.#usage = null;
+    this.#host.wake();
+    this.#publish();
+    this.topology.tick();
+  }
+
+  /** Reports to all routers if there's news, or if it's time. */
+  #publish(): void {
+    const { own } = this.topology;
+    try {
+      own.refresh();
+    } catch (error) {
+      // Storage has reported the damage, and the node is halting.
+      tolerate(error);
+    }
+    if (this.#stopTicks === null) return;
+    const role = this.#isLeaving ? "leaderless" : this.#host.role();
+    const { stateIndex } = own.position;
+    const atMs = this.setup.runtime.monotonicMs();
+    const last = this.#published;
+    const isNews = last?.role !== role || (role === "leader" && last.stateIndex !== stateIndex);
+    if (!isNews && atMs - last.atMs < REPORT_MS) return;
+    this.#published = { role, stateIndex, atMs };
+    this.topology.connect();
+    this.#server.publish(this.#host.report(role));
+  }
+
+  /** Repeats a task while this node leads a shard of the store. A failed step is planned again. */
+  async #lead(task: () => Promise<boolean>): Promise<void> {
+    const { topology } = this;
+    let lastProblem = "";
+    while (this.#stopTicks !== null) {
+      const changed = topology.changed.wait();
+      const isMember =
+        topology.own.position.state !== null && topology.shards.includes(topology.own);
+      try {
+        const hasChanged = isMember && this.#host.role() === "leader" && (await task());
+        if (hasChanged) lastProblem = "";
+        else await changed;
+      } catch (error) {
+        tolerate(error);
+        const problem = String(error);
+        if (problem !== lastProblem) this.setup.log.warn({ problem }, "a sharding step failed");
+        lastProblem = problem;
+        await sleep(this.setup.runtime, TICK_MS);
+      }
+    }
+  }
+}

@@ -1,0 +1,104 @@
+/** A sharded store of real processes: several clusters that share their secrets and their CA. */
+import assert from "node:assert/strict";
+import type { KVStoreClient, KVStoreClientOptions } from "@kvcluster/client";
+import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
+import { type ClusterOptions, TestCluster } from "./cluster.test-kit.ts";
+import type { TestNode } from "./node.test-kit.ts";
+import { eventually } from "./polling.test-kit.ts";
+
+export class ShardedStore {
+  /** By number. The nodes of shard 1 are `s1-node-1` and so on. */
+  readonly shards: TestCluster[] = [];
+
+  /** @param options of each shard */
+  constructor(shards: number, options: ClusterOptions = {}) {
+    for (let shard = 0; shard < shards; shard += 1) {
+      const sharding = { ...options.settings?.["sharding"], shard };
+      const settings = { ...options.settings, sharding };
+      const [home] = this.shards;
+      this.shards.push(
+        new TestCluster({
+          ...options,
+          settings,
+          ...(home && { shardOf: home, namePrefix: `s${shard}-` }),
+        }),
+      );
+    }
+  }
+
+  get nodes(): readonly TestNode[] {
+    return this.shards.flatMap(({ nodes }) => nodes);
+  }
+
+  shard(number: number): TestCluster {
+    return this.shards[number] ?? assert.fail(`no shard ${number}`);
+  }
+
+  /** Starts the clusters. They're separate stores until `configure`. */
+  async form(): Promise<void> {
+    await this.shard(0).peers.ca();
+    await Promise.all(this.shards.map((shard) => shard.form()));
+  }
+
+  /** A client of all nodes, which retries. */
+  client(limits: KVStoreClientOptions["limits"] = {}): KVStoreClient {
+    return this.shard(0).client(this.nodes, limits);
+  }
+
+  /** A client of one running node of a shard, which never retries. */
+  via(shard: number): KVStoreClient {
+    return this.shard(0).at(
+      this.shard(shard).runningMembers()[0] ?? assert.fail(`shard ${shard} is down`),
+    );
+  }
+
+  async addressOf(shard: number): Promise<ShardAddress> {
+    const { clusterId, members } = await this.via(shard).cluster();
+    return { clusterId, members: members.map(({ name, peerAddress }) => ({ name, peerAddress })) };
+  }
+
+  /** By default, top-level directories are partitions, and nothing moves by itself. */
+  async configure(
+    count: number = this.shards.length,
+    request: Partial<ShardingRequest> = {},
+  ): Promise<ShardsResponse> {
+    const shards = await Promise.all(
+      Array.from({ length: count - 1 }, (_, at) => this.addressOf(at + 1)),
+    );
+    await this.via(0).admin.configureShards({
+      prefixes: [""],
+      shards,
+      balance: false,
+      retainMs: 0,
+      ...request,
+    });
+    return await this.settled();
+  }
+
+  async move(prefix: string, shard: number): Promise<void> {
+    await this.via(0).admin.moveRange({ prefix, shard });
+    assert.equal((await this.settled()).lastMove?.cancelReason ?? "", "");
+  }
+
+  settled(): Promise<ShardsResponse> {
+    return eventually("the shards have settled", async () => {
+      const status = await this.via(0).admin.shards();
+      return status.settled && status;
+    });
+  }
+
+  /** Runs a part of a test. A failure shows the end of every node's log. */
+  async check(scenario: () => Promise<void>): Promise<void> {
+    try {
+      await scenario();
+      for (const shard of this.shards) shard.assertNoUnexpectedEnd();
+    } catch (error) {
+      for (const shard of this.shards) shard.showLogs();
+      throw error;
+    }
+  }
+
+  async destroy(): Promise<void> {
+    for (const shard of this.shards.toReversed()) await shard.destroy();
+  }
+}
