@@ -107,7 +107,7 @@ class Decision {
     if (isDeleted || this.changes.has(key)) this.failure ??= "DUPLICATE_KEY";
     const isKept = put.keepsValue && previous && previous.modRevision !== put.valueRevision;
     if (isKept) this.#charge(0, previous.value.length);
-    this.changes.set(key, isKept ? { ...put, value: previous.value } : put);
+    this.changes.set(key, isKept ? { ...put, value: Uint8Array.from(previous.value) } : put);
   }
 
   #delete(range: KeySpan): void {
