@@ -4,6 +4,7 @@
  * by default only with etcd's Go client. `--only peak,pages` or `--only all` runs other parts,
  * `--quick` shows in seconds that each works, and `--write` puts the results into the docs.
  */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
@@ -23,6 +24,7 @@ import { largeValuesPart } from "./compare/parts/large-values.ts";
 import { millionPart } from "./compare/parts/million.ts";
 import { pagesPart } from "./compare/parts/pages.ts";
 import { peakPart } from "./compare/parts/peak.ts";
+import { shardsPart } from "./compare/parts/shards.ts";
 import { throughputPart } from "./compare/parts/throughput.ts";
 import { tlsPart } from "./compare/parts/tls.ts";
 import { commitMeasured, publish, publishChart, publishedText } from "./compare/publish.ts";
@@ -66,6 +68,7 @@ const parts: readonly Part[] = [
   coordinationPart,
   contentionPart,
   floodPart,
+  shardsPart,
   goClientPart,
 ];
 

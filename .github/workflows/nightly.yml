@@ -30,6 +30,7 @@ jobs:
           - cluster
           - local console etcd
           - security
+          - sharding
           - e2e kubernetes
           - e2e-docs
           - kubernetes-on-kvcluster/api-server

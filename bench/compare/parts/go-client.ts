@@ -58,7 +58,7 @@ export async function buildGoClient(context: BuildDirectory): Promise<void> {
 
 export async function runLoad(
   context: BuildDirectory,
-  on: RunningSystem,
+  on: Pick<RunningSystem, "target" | "etcdEndpoints" | "pids">,
   asked: Load,
 ): Promise<Result> {
   const { system, token, caFile } = on.target;

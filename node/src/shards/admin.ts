@@ -1,4 +1,4 @@
-/** An administrator's changes of the map. Any node can make them. A rejected one changes nothing. */
+/** An administrator's changes of the map. Any node can make them. */
 import {
   findCut,
   fromBound,
@@ -75,7 +75,8 @@ export function checkPrefixes(prefixes: readonly string[]): void {
     const outer = partitionOf(prefixes.slice(0, at), prefix);
     if (outer.isDefault || outer.start === prefix) continue;
     throw invalid(
-      `the prefix ${quote(prefix)} would cut the partition ${quote(outer.start)}: declare that as a prefix, too`,
+      `the prefix ${quote(prefix)} would cut the partition ${quote(outer.start)}: ` +
+        "declare that as a prefix, too",
     );
   }
 }
@@ -169,7 +170,7 @@ export class ShardAdmin {
       0,
     );
     if (!hasSpaceFor(target, bytes)) {
-      const why = `${target.freeBytes} bytes are free beyond its reserve, and the keys take ${bytes}`;
+      const why = `${target.freeBytes} bytes are available, and the keys take ${bytes}`;
       throw conflict(
         `shard ${to} has too little disk space: ${why}. Grow its volumes, or pick another shard`,
       );
@@ -191,7 +192,7 @@ export class ShardAdmin {
         const why = silent.report
           ? `it has ${silent.report.shard}`
           : (silent.problem ?? "no response");
-        const needs = `must be running in cluster ${shard.clusterId}, with the setting sharding.shard=${shard.number}`;
+        const needs = `must run in cluster ${shard.clusterId} with sharding.shard=${shard.number}`;
         throw conflict(`${silent.address.name} ${needs} (${why})`);
       }
       await this.#topology.changed.wait();

@@ -106,6 +106,7 @@ export class Host {
       members: this.members(),
       announcement: announcementOf(keys, state),
       sealingKey,
+      decidedMove: state.settings.sharding?.decided.move ?? 0,
       isReencrypted: isCompacted || keys.olderKeys.length === 0,
       freeBytes: Math.max(0, Math.floor(this.#setup.freeBytes())),
       usage: role === "leader" ? this.usage().filter((one) => one.keys > 0) : [],

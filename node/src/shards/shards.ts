@@ -101,15 +101,25 @@ export class Shards implements Router, OtherShards {
   /** The whole store's usage of each prefix with a quota. That of other shards is a moment old. */
   get usage(): readonly PrefixUsage[] {
     if (this.#usage !== null) return this.#usage;
-    const reported = this.#others.flatMap(({ report }) => report?.usage ?? []);
-    const byPrefix = Map.groupBy(reported, ({ prefix }) => prefix);
-    const add = (a: PrefixUsage, b: PrefixUsage) => ({
-      keys: a.keys + b.keys,
-      bytes: a.bytes + b.bytes,
+    const { map, shards, own } = this.topology;
+    const ownUsage = this.#host.usage();
+    const ownReport = { usage: ownUsage, decidedMove: this.#applied?.decided.move ?? 0 };
+    const move = map.move ?? map.last?.move;
+    const isAdopted = move && shards[move.to]?.position.state?.adopted === move.id;
+    const reported = shards.flatMap((shard) => {
+      const report = shard === own ? ownReport : shard.report;
+      // For a moment, the source may still count what the target already does.
+      const isOutdated =
+        isAdopted && shard.number === move.from && (report?.decidedMove ?? 0) < move.id;
+      return isOutdated ? [] : (report?.usage ?? []);
     });
-    this.#usage = this.#host
-      .usage()
-      .map(({ prefix, ...own }) => (byPrefix.get(prefix) ?? []).reduce(add, own));
+    const byPrefix = Map.groupBy(reported, ({ prefix }) => prefix);
+    const total = (prefix: string, unit: keyof PrefixUsage): number =>
+      (byPrefix.get(prefix) ?? []).reduce((sum, one) => sum + one[unit], 0);
+    this.#usage = ownUsage.map(({ prefix }) => ({
+      keys: total(prefix, "keys"),
+      bytes: total(prefix, "bytes"),
+    }));
     return this.#usage;
   }
 

@@ -13,7 +13,7 @@ export class ShardedStore {
   /** @param options of each shard */
   constructor(shards: number, options: ClusterOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
-      const sharding = { ...options.settings?.["sharding"], shard };
+      const sharding = { shard, ...options.settings?.["sharding"] };
       const settings = { ...options.settings, sharding };
       const [home] = this.shards;
       this.shards.push(

@@ -50,15 +50,13 @@ export class Sharding {
   async status(caller: Caller): Promise<ShardsResponse> {
     const topology = this.#gate.shardsForAdmin(caller)?.topology;
     if (topology === undefined) return this.#unsharded(caller);
-    const refresh = () => {
-      const deadline = topology.deadline(REFRESH_MS);
-      const shards = new Set([topology.home, ...topology.shards]);
-      return Promise.all(Array.from(shards, (one) => one.readBarrier(deadline).catch(tolerate)));
-    };
-    await refresh();
+    const refresh = (shard: Topology["home"]) =>
+      shard.readBarrier(topology.deadline(REFRESH_MS)).catch(tolerate);
+    await refresh(topology.home);
     if (topology.map.version === 0) return this.#unsharded(caller);
     // The ranges are read after the map, so they include every move that it reports as ended.
     const { map, shards } = topology;
+    await Promise.all(shards.map(refresh));
     const move = map.move && describeRunning(topology, map.move);
     const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
     const isComplete = surveys.every(({ isCurrent }) => isCurrent);

@@ -96,7 +96,7 @@ export class ShardFeeds {
     await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
   }
 
-  /** A revision with all acknowledged writes to these watches. null: one of their shards is down. */
+  /** A revision with all acknowledged writes to these watches. null: a shard is down. */
   newest(watches: Iterable<Watch>, deadlineMs: number): Promise<number | null> {
     const { topology, reads } = this.#ports.shards;
     const set = this.#feedsOf(watches).reduce((all, [one]) => all | one, 0);

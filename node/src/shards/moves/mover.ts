@@ -69,11 +69,13 @@ export class Mover {
     return hasSucceeded(result);
   }
 
-  /** Follows the store's revision and shard 0's compactions. An idle store writes nothing. */
+  /** Follows the revisions and compactions of the other shards. An idle store writes nothing. */
   async followClock(): Promise<boolean> {
     const topology = this.#topology;
-    const { own, home } = topology;
-    const revision = toRevision(home.position.compactRevision);
+    const { own, shards } = topology;
+    const revision = toRevision(
+      Math.max(...shards.map(({ position }) => position.compactRevision)),
+    );
     await own.advanceTo(topology.revision);
     if (own.position.compactRevision < revision) {
       const command = { type: "compact", revision } as const;

@@ -129,7 +129,7 @@ export class ShardedLeases {
       }
     } catch (error) {
       if (!(error instanceof ReplicaError)) throw error;
-      const why = `the lease has ended, but some of its keys will be deleted later: ${error.message}`;
+      const why = `the lease has ended, but some keys will be deleted later: ${error.message}`;
       throw new ReplicaError("OUTCOME_UNKNOWN", why);
     }
     const revisions = deletions.filter(({ count }) => count > 0).map(({ revision }) => revision);
@@ -139,7 +139,7 @@ export class ShardedLeases {
       : { ...result, count, revision: toRevision(Math.max(...revisions)) };
   }
 
-  /** Before an ID is used again: deletes the keys that its last lease has left on running shards. */
+  /** Before an ID is used again: deletes what its last lease has left on running shards. */
   async clear(lease: bigint, deadlineMs: number): Promise<void> {
     const deadline = this.#topology.deadline(deadlineMs / 4);
     const shards = this.#topology.shards.filter(({ leader }) => leader !== null);

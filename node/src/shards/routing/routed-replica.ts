@@ -111,11 +111,11 @@ export class RoutedReplica implements ReplicaPort {
     for (;;) {
       const shard = this.#writableOwner();
       if (shard !== null) {
-        const { stateIndex } = shard.position;
+        const { position, report } = shard;
         this.#applier = shard;
         const result = await shard.call("propose", call, deadline);
-        if (result.type !== "failed" || !this.#isRetried(shard, result.code)) return result;
-        if (shard.position.stateIndex !== stateIndex && !deadline.hasPassed) continue;
+        if (result.type !== "failed" || !this.#isRetried(result.code, report)) return result;
+        if (shard.position.stateIndex !== position.stateIndex && !deadline.hasPassed) continue;
       }
       await topology.awaitOwner(this.#scope?.start ?? "", deadline);
     }
@@ -302,13 +302,13 @@ export class RoutedReplica implements ReplicaPort {
   }
 
   /** The shards switch to a new encryption key within a moment, but not at the same one. */
-  #isRetried(shard: ShardClient, code: string): boolean {
+  #isRetried(code: string, before: ShardClient["report"]): boolean {
     if (code !== "SEALING_KEY_REPLACED") return code === "WRONG_SHARD";
     const { sealingKey } = this.#router.setup.driver().status().state.settings;
-    return shard !== this.#topology.own && !isSameKey(sealingKey, shard.report?.sealingKey ?? null);
+    return !isSameKey(sealingKey, before?.sealingKey ?? null);
   }
 
-  /** Shard 0 decides. A shard that misses the compaction follows later by itself. */
+  /** One shard is enough: those that miss the compaction follow it later by themselves. */
   async #compact(revision: Revision, deadline: Deadline): Promise<CommandResult> {
     const { reads } = this.#router;
     if (!(await reads.exists(revision))) {
@@ -323,12 +323,10 @@ export class RoutedReplica implements ReplicaPort {
         deadline,
       );
     };
-    const result = await compact(this.#topology.home);
-    const others = this.#topology.shards.filter(
-      ({ position }) => position.compactRevision < revision,
-    );
-    await Promise.all(others.map((shard) => compact(shard).catch(tolerate)));
-    return result;
+    const attempts = this.#topology.shards.map(compact);
+    const results = await Promise.all(attempts.map((attempt) => attempt.catch(tolerate)));
+    const compacted = results.find((result) => result?.type === "compacted");
+    return compacted ?? results.find((result) => result !== null) ?? (await first(attempts));
   }
 }
 

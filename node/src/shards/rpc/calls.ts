@@ -1,7 +1,7 @@
 /**
  * The calls that a shard serves, and their wire format. All calls of one turn share a frame.
  *
- *   request frame   for each call: ID u64, method u8, deadline in ms u64, minimum index u64, request
+ *   request frame   for each call: ID u64, method u8, deadline in ms and minimum index u64, request
  *   response frame  for each call: ID u64, method u8, then 1 and the response, or 0 and a failure;
  *                   then the ID 0 and a trailer
  *
@@ -81,6 +81,8 @@ export interface Report {
   readonly freeBytes: number;
   /** Only the leader reports it. */
   readonly usage: readonly QuotaUsage[];
+  /** The latest move that it had decided when it counted that. */
+  readonly decidedMove: number;
 }
 
 export interface Trailer {
@@ -298,6 +300,7 @@ const report = struct<Report>({
   sealingKey,
   isReencrypted: flag,
   freeBytes: u64,
+  decidedMove: u64,
   usage: list(struct({ prefix: text, keys: u64, bytes: u64 })),
 });
 

@@ -1,0 +1,167 @@
+/**
+ * What sharding gains and costs. More processes can't be faster on the same cores, so each node
+ * gets the same CPU quota, which stands in for a machine of its own.
+ */
+import { environmentWith } from "../../../tests/integration/harness/memory-limit.test-kit.ts";
+import type { TestNode } from "../../../tests/integration/harness/node.test-kit.ts";
+import { ShardedStore } from "../../../tests/integration/harness/sharded-store.test-kit.ts";
+import { limitCpu } from "../../cpu-quota.ts";
+import {
+  type BenchContext,
+  median,
+  milliseconds,
+  type Part,
+  type PartReport,
+  rate,
+} from "../bench-context.ts";
+import { table } from "../table.ts";
+import { buildGoClient, type Load, type Result, runLoad } from "./go-client.ts";
+
+/** Nine nodes then leave almost a core of two to the load generator. */
+const CORES_PER_NODE = 0.12;
+/** The Go client's keys are this prefix and six digits. Each thousand is a block. */
+const PREFIX = "bench/256/";
+const BLOCKS = 6;
+const IN_FLIGHT_PER_NODE = 128;
+const data = { valueBytes: 256, keys: 1000 * BLOCKS };
+const MOVES_PER_ROUND = 34;
+
+const LAYOUTS = [
+  { title: "Unsharded", shards: 1, nodes: 3 },
+  { title: "Unsharded (the control)", shards: 1, nodes: 9 },
+  { title: "Two shards", shards: 2, nodes: 3 },
+  { title: "Three shards", shards: 3, nodes: 3 },
+] as const;
+
+class Subject {
+  readonly store: ShardedStore;
+  readonly #context: BenchContext;
+
+  constructor(context: BenchContext, { shards, nodes }: (typeof LAYOUTS)[number]) {
+    const settings = shards === 1 ? { sharding: { shard: -1 } } : {};
+    const environment = environmentWith(1024);
+    this.store = new ShardedStore(shards, { nodes, servesEtcd: true, settings, environment });
+    this.#context = context;
+  }
+
+  async start(): Promise<void> {
+    const { store } = this;
+    const count = store.shards.length;
+    await store.form();
+    if (count > 1) await store.configure(count, { prefixes: [PREFIX] });
+    for (let block = BLOCKS / count; block < BLOCKS; block += 1) {
+      await store.move(`${PREFIX}00${block}`, Math.floor((block * count) / BLOCKS));
+    }
+    await this.run({ load: "grpc fill" });
+    // V8 compiles in every process, which would use up a quota.
+    await this.run({
+      load: "grpc put",
+      seconds: (this.#context.sizes.firstSeconds * store.nodes.length) / 4,
+    });
+  }
+
+  async run(
+    load: Pick<Load, "load"> & Partial<Load>,
+    via: readonly TestNode[] = this.store.nodes,
+  ): Promise<Result> {
+    const target = {
+      system: "kvcluster",
+      token: await this.store.shard(0).adminToken(),
+      endpoints: [],
+    } as const;
+    const etcdEndpoints = via.map(({ etcdAddress }) => etcdAddress);
+    const on = { target, etcdEndpoints, pids: () => this.store.nodes.map(({ pid }) => pid) };
+    return await runLoad(this.#context, on, {
+      ...data,
+      inFlight: IN_FLIGHT_PER_NODE * via.length,
+      ...load,
+    });
+  }
+
+  async putsWithQuota(): Promise<Result> {
+    const { seconds, warmUpSeconds } = this.#context.sizes;
+    using limits = new DisposableStack();
+    for (const { pid } of this.store.nodes) limits.use(limitCpu(pid, CORES_PER_NODE));
+    return await this.run({ load: "grpc put", seconds, warmUpSeconds: warmUpSeconds / 2 });
+  }
+
+  /** CPU of all nodes per get of a key on shard 0: through its own nodes, and through shard 1's. */
+  async compareGets(): Promise<string> {
+    const { rounds, seconds } = this.#context.sizes;
+    const load = { load: "grpc get", keys: 1000, seconds: seconds / 2 };
+    const costs: [number[], number[]] = [[], []];
+    for (let round = -1; round < rounds; round += 1) {
+      for (const [shard, own] of costs.entries()) {
+        const { cpuMicros } = await this.run(load, this.store.shard(shard).nodes);
+        if (round >= 0) own.push(cpuMicros);
+      }
+    }
+    const [local, remote] = [median(costs[0]), median(costs[1])];
+    const both = `${rate(local)} µs of CPU through a node of its own shard, and ${rate(remote)} µs through another`;
+    return `A get costs ${both}: ${(remote / local).toFixed(2)} × (goal: at most 1.6).`;
+  }
+
+  /** The slowest write to a range during each of its moves, which is at least the pause. */
+  async measurePauses(): Promise<string> {
+    const { store } = this;
+    const slowest = [0];
+    let isMoving = true;
+    const write = async (via: number): Promise<void> => {
+      for (let count = 0; isMoving; count += 1) {
+        const startedMs = performance.now();
+        await store.via(via).put(`${PREFIX}000${100 + (count % 900)}`, "v".repeat(data.valueBytes));
+        slowest.push(Math.max(slowest.pop() ?? 0, performance.now() - startedMs));
+      }
+    };
+    const move = async (): Promise<void> => {
+      for (let count = 1; count <= MOVES_PER_ROUND * this.#context.sizes.rounds; count += 1) {
+        if (count > 1) slowest.push(0);
+        await store.move(`${PREFIX}000`, count % 3);
+      }
+      isMoving = false;
+    };
+    await Promise.all([move(), write(0), write(1), write(2)]);
+    const p99 = slowest.toSorted((a, b) => a - b)[Math.ceil(0.99 * slowest.length) - 1] ?? 0;
+    const times = `${milliseconds(median(slowest))} ms at the median and ${milliseconds(p99)} ms at p99`;
+    return `In ${slowest.length} moves of 1,000 keys under three writers, a move's slowest write took ${times} (goal: below 100).`;
+  }
+}
+
+async function run(context: BenchContext): Promise<PartReport> {
+  await buildGoClient(context);
+  const rows: string[][] = [];
+  const notes: string[] = [];
+  // The machine's speed drifts, so the baseline keeps running, and takes turns with each layout.
+  const baseline = new Subject(context, LAYOUTS[0]);
+  await using stores = new AsyncDisposableStack();
+  stores.defer(() => baseline.store.destroy());
+  await baseline.start();
+  for (const layout of LAYOUTS.slice(1).reverse()) {
+    const subject = new Subject(context, layout);
+    await using own = new AsyncDisposableStack();
+    own.defer(() => subject.store.destroy());
+    await subject.start();
+    const pairs: (readonly [Result, Result])[] = [];
+    while (pairs.length < context.sizes.rounds)
+      pairs.push([await subject.putsWithQuota(), await baseline.putsWithQuota()]);
+    const both = (metric: keyof Result): string =>
+      `${rate(median(pairs.map(([one]) => one[metric])))} (${rate(median(pairs.map(([, one]) => one[metric])))})`;
+    const ratio = median(pairs.map(([one, base]) => one.perSecond / base.perSecond));
+    rows.push([
+      layout.title,
+      `${layout.shards * layout.nodes}`,
+      `**${ratio.toFixed(2)}**`,
+      both("perSecond"),
+      both("cpuMicros"),
+    ]);
+    if (layout.shards === 3) notes.push(await subject.compareGets(), await subject.measurePauses());
+    context.say(
+      `  ${[rows.at(-1)?.join(" | "), ...(layout.shards === 3 ? notes : [])].join("\n  ")}`,
+    );
+  }
+  const head = ["Layout", "Nodes", "× three unsharded nodes", "Puts per second", "CPU µs"];
+  const setup = `Each node has a quota of ${CORES_PER_NODE} cores, and ${IN_FLIGHT_PER_NODE} puts in flight. Without quotas:`;
+  return { text: `${table(head, rows)}\n\n${setup}\n\n- ${notes.join("\n- ")}`, measurements: [] };
+}
+
+export const shardsPart: Part = { name: "shards", title: "Shards", run };

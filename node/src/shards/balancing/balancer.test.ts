@@ -1,0 +1,171 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
+import {
+  ALL_KEYS,
+  byStart,
+  covers,
+  findCut,
+  hasKey,
+  prefixInterval,
+  type Tenure,
+} from "../../kv/index.ts";
+import { subtract } from "../../kv/shard/intervals.ts";
+import {
+  type BalanceFacts,
+  drain,
+  fill,
+  findHotspots,
+  MOVE_BYTES_MAX,
+  type Proposal,
+  rebalance,
+} from "./balancer.ts";
+import { Chunks } from "./census.ts";
+import { loadIn, type Survey, sizeIn } from "./survey.ts";
+
+const MIB = 1024 * 1024;
+const SETTLED = { since: 0, source: 0, restsUntilMs: 0 };
+
+/** Partitions with a steady size and load, all on shard 0 at first. No range ever rests. */
+class World {
+  readonly owned: (readonly Tenure[])[];
+  readonly partitions: readonly { key: string; bytes: number; perSecond: number }[];
+  draining = -1;
+  freeBytes = 2 ** 40;
+
+  constructor(shards: number, partitions: readonly (readonly [mebibytes: number, load: number])[]) {
+    this.owned = Array.from({ length: shards }, (_, at) =>
+      at === 0 ? [{ ...ALL_KEYS, ...SETTLED }] : [],
+    );
+    this.partitions = partitions.map(([size, perSecond], at) => ({
+      key: `${100_000 + at}/`,
+      bytes: Math.ceil(size * MIB),
+      perSecond,
+    }));
+  }
+
+  survey(shard: number): Survey {
+    const owned = this.owned[shard] ?? [];
+    const chunks = new Chunks([""]);
+    const load = owned.flatMap((tenure) => {
+      const inside = this.partitions.filter(({ key }) => hasKey(tenure, key));
+      chunks.begin(tenure);
+      for (const { key, bytes } of inside) chunks.add(key, bytes);
+      return inside.map(({ key, perSecond }) => ({ ...prefixInterval(key), perSecond }));
+    });
+    return { shard, owned, chunks: chunks.list, isCurrent: true, load, freeBytes: this.freeBytes };
+  }
+
+  get facts(): BalanceFacts {
+    const shards = this.owned.map(
+      (_, at) =>
+        ({
+          clusterId: "",
+          members: [],
+          phase: at === this.draining ? "draining" : "active",
+        }) as const,
+    );
+    const map = { shards, prefixes: [""], wantedPrefixes: [""], goal: null };
+    return { map, surveys: shards.map((_, at) => this.survey(at)), nowMs: 1 };
+  }
+
+  get mebibytes(): readonly number[] {
+    return this.facts.surveys.map((one) => Math.round(sizeIn(one, ALL_KEYS).bytes / MIB));
+  }
+
+  /** Applies moves until there's none. */
+  settle(choose: (facts: BalanceFacts) => Proposal | null): readonly Proposal[] {
+    const moves: Proposal[] = [];
+    for (let move = choose(this.facts); move !== null; move = choose(this.facts)) {
+      const { start, end, from, to } = move;
+      assert.ok(moves.push(move) < 100, "it oscillates");
+      assert.equal(findCut([""], move), null);
+      assert.ok(from !== to && covers(this.owned[from] ?? [], move));
+      this.owned[from] = subtract(this.owned[from] ?? [], move);
+      this.owned[to] = [...(this.owned[to] ?? []), { start, end, ...SETTLED }].sort(byStart);
+    }
+    return moves;
+  }
+
+  fillAll(): void {
+    for (let shard = this.owned.length - 1; shard > 0; shard -= 1)
+      this.settle((facts) => fill(facts, this.survey(shard)));
+  }
+}
+
+function uniform(count: number, mebibytes: number, load: number) {
+  return Array.from({ length: count }, () => [mebibytes, load] as const);
+}
+
+test("balancing comes to rest, also if bytes and requests pull in different directions", () => {
+  for (let seed = 1; seed <= 60; seed += 1) {
+    const random = seededRandom(seed);
+    const skewed = (max: number): number => max * random() ** (1 + (seed % 8));
+    const world = new World(
+      2 + (seed % 4),
+      Array.from({ length: 1 + seed }, () => [skewed(150), skewed(2000)] as const),
+    );
+    for (const { size } of world.settle(rebalance)) assert.ok(size.bytes <= MOVE_BYTES_MAX);
+  }
+});
+
+test("bytes end within the tolerance", () => {
+  const world = new World(3, uniform(150, 10, 0));
+  world.settle(rebalance);
+  assert.ok(Math.max(...world.mebibytes) <= 1.3 * 500, `${world.mebibytes}`);
+});
+
+test("requests end within the tolerance", () => {
+  const world = new World(3, uniform(90, 0.1, 100));
+  world.settle(rebalance);
+  for (const one of world.facts.surveys) assert.ok(loadIn(one, ALL_KEYS) <= 1.3 * 3000);
+});
+
+test("nothing moves in a small store, from a resting range, or to a full disk", () => {
+  assert.equal(rebalance(new World(2, uniform(10, 1, 10)).facts), null);
+  const resting = new World(2, uniform(10, 100, 0));
+  resting.owned[0] = [{ ...ALL_KEYS, ...SETTLED, restsUntilMs: 2 }];
+  assert.equal(rebalance(resting.facts), null);
+  const full = new World(2, uniform(10, 100, 0));
+  full.freeBytes = 200 * MIB;
+  assert.equal(rebalance(full.facts), null);
+});
+
+test("a partition that no move can help is reported", () => {
+  const world = new World(3, [...uniform(5, 1, 1), [900, 1], [1, 9000]]);
+  world.settle(rebalance);
+  const found = findHotspots(world.facts).map(
+    ({ kind, partition }) => `${kind} ${partition.start}`,
+  );
+  assert.deepEqual(found.sort(), ["hot 100006/", "large 100005/"]);
+});
+
+test("new shards get equal shares in one range each, and a draining one gives up everything", () => {
+  const world = new World(3, uniform(30, 1, 0));
+  world.fillAll();
+  assert.deepEqual(world.mebibytes, [10, 10, 10]);
+  assert.equal(world.owned.flat().length, 3);
+  world.draining = 2;
+  world.settle(drain);
+  assert.deepEqual(world.owned[2], []);
+});
+
+test("an empty store is split by the alphabet", () => {
+  const world = new World(3, []);
+  world.fillAll();
+  assert.deepEqual(
+    world.owned.map((owned) => owned[0]?.start),
+    ["", "j", "r"],
+  );
+});
+
+test("a census of many partitions has few chunks, and singles out a large partition", () => {
+  const { chunks } = new World(1, [
+    ...uniform(9000, 0.01, 0),
+    [50, 0],
+    ...uniform(9000, 0.01, 0),
+  ]).survey(0);
+  assert.ok(chunks.length < 1100 && covers(chunks, ALL_KEYS));
+  assert.equal(sizeIn({ chunks }, ALL_KEYS).keys, 18_001);
+  assert.equal(chunks.find(({ onlyIn }) => onlyIn === "109000/")?.bytes, 50 * MIB);
+});
