@@ -79,7 +79,7 @@ test("a change takes effect only for the members that the leader asked", () => {
   const present = { featureVersion: 2, sealingKey: null };
   const wanted = { featureVersion: 3, sealingKey };
   const view = viewOf(present);
-  assert.equal(settingsAfter(view, changeTo(wanted, 5), 5), wanted);
+  assert.deepEqual(settingsAfter(view, changeTo(wanted, 5), 5), wanted);
   assert.equal(settingsAfter(view, changeTo(wanted, 5), 6), null);
   assert.equal(settingsAfter(view, changeTo({ featureVersion: 1, sealingKey }, 5), 5), null);
 });

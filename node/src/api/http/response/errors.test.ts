@@ -242,9 +242,13 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
 
 /**
  * By bytes on a socket (http-server.test.ts), by the clock (auth/), by policies
- * (client-limits.test.ts), by the balancer (client/).
+ * (client-limits.test.ts), by the balancer (client/), by shards (tests/integration/sharding/).
  */
 const elsewhere: readonly ErrorCode[] = [
+  "CROSS_PARTITION",
+  "SHARD_UNAVAILABLE",
+  "SHARDING_CONFLICT",
+  "SHARDING_INVALID",
   "IMPORT_CONFLICT",
   "IMPORT_INVALID",
   "NO_NODE",
