@@ -173,6 +173,7 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
     [options],
     [{ verb: slot("type", "write"), key, as: slot("body", { sub: "anna" }), ...call }],
   ],
+  "admin.locate": [[key, options]],
   "admin.drain": [[options], [{ durationMs: slot("duration", 5), ...call }]],
   "leases.grant": [
     [{ ttlMs: slot("duration", 5000), ...call }],

@@ -89,6 +89,7 @@ import {
   type SetOptions,
   setChecks,
 } from "./requests.ts";
+import { type ShardOptions, toShard } from "./shard-options.ts";
 import { openSnapshot, type SnapshotOptions, type SnapshotStream } from "./snapshot-stream.ts";
 import { type Transaction, type TransactionResult, toRequest } from "./transactions.ts";
 import { type RevisionChanges, type WatchOptions, watchChanges } from "./watch.ts";
@@ -495,7 +496,7 @@ export class KVStoreClient implements AsyncDisposable {
    * @example
    * console.log(await client.cluster());
    */
-  async cluster(options: CallOptions = {}): Promise<ClusterStatus> {
+  async cluster(options: ShardOptions = {}): Promise<ClusterStatus> {
     return decodeCluster(await this.#read("/v1/cluster", options));
   }
 
@@ -505,7 +506,7 @@ export class KVStoreClient implements AsyncDisposable {
    * @example
    * for (const member of await client.members()) console.log(member.name);
    */
-  async members(options: CallOptions = {}): Promise<readonly ClusterMember[]> {
+  async members(options: ShardOptions = {}): Promise<readonly ClusterMember[]> {
     return decodeMembers(await this.#read("/v1/cluster/members", options)).members;
   }
 
@@ -515,7 +516,7 @@ export class KVStoreClient implements AsyncDisposable {
    * @example
    * console.log(await client.status());
    */
-  async status(options: CallOptions = {}): Promise<NodeStatus> {
+  async status(options: ShardOptions = {}): Promise<NodeStatus> {
     return decodeStatus(await this.#read("/v1/status", options));
   }
 
@@ -594,9 +595,11 @@ export class KVStoreClient implements AsyncDisposable {
     await this.close();
   }
 
-  #read(path: string, options: CallOptions): Promise<HttpResponse> {
+  #read(path: string, options: ShardOptions): Promise<HttpResponse> {
     const prefersLeader = path.startsWith("/v1/cluster");
-    return this.#requester.send({ kind: "read", method: "GET", path, prefersLeader }, options);
+    return this.#requester.send(
+      ...toShard({ kind: "read", method: "GET", path, prefersLeader }, options),
+    );
   }
 
   #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpResponse> {

@@ -9,6 +9,7 @@ import type {
   ClusterHistory,
   ClusterSecurity,
   JoinBody,
+  KeyLocation,
   LeaderResponse,
   MemberAddressesBody,
   MoveRequest,
@@ -36,6 +37,7 @@ import {
   decodeClusterHistory,
   decodeClusterSecurity,
   decodeIdentity,
+  decodeKeyLocation,
   decodeLeader,
   decodeShards,
 } from "./http/decode-documents.ts";
@@ -43,6 +45,7 @@ import type { HttpResponse } from "./http/exchange.ts";
 import type { CallOptions } from "./options.ts";
 import type { Requester } from "./requester.ts";
 import { jsonBody, jsonHeaders } from "./requests.ts";
+import { type ShardOptions, shardRule, toShard } from "./shard-options.ts";
 
 /** A member's ID or name. */
 export type MemberRef = number | string;
@@ -133,7 +136,7 @@ export class ClusterAdmin {
    * @example
    * await client.admin.addMember(JSON.parse(await readFile("member.json", "utf8")));
    */
-  async addMember(member: AddMemberBody, options: CallOptions = {}): Promise<AddMemberResponse> {
+  async addMember(member: AddMemberBody, options: ShardOptions = {}): Promise<AddMemberResponse> {
     check("the member", member, objectRule);
     return decodeAddMember(await this.#post("/v1/cluster/members", member, options));
   }
@@ -145,7 +148,7 @@ export class ClusterAdmin {
    * @example
    * await client.admin.promote("node-4");
    */
-  async promote(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
+  async promote(member: MemberRef, options: ShardOptions = {}): Promise<ChangeResponse> {
     return decodeChange(await this.#post(`${memberPath(member)}/promote`, null, options));
   }
 
@@ -156,7 +159,7 @@ export class ClusterAdmin {
    * @example
    * await client.admin.demote("node-4");
    */
-  async demote(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
+  async demote(member: MemberRef, options: ShardOptions = {}): Promise<ChangeResponse> {
     return decodeChange(await this.#post(`${memberPath(member)}/demote`, null, options));
   }
 
@@ -167,9 +170,9 @@ export class ClusterAdmin {
    * @example
    * await client.admin.removeMember("node-4");
    */
-  async removeMember(member: MemberRef, options: CallOptions = {}): Promise<ChangeResponse> {
+  async removeMember(member: MemberRef, options: ShardOptions = {}): Promise<ChangeResponse> {
     const call = { kind: "write", method: "DELETE", path: memberPath(member) } as const;
-    return decodeChange(await this.#requester.send(call, options));
+    return decodeChange(await this.#requester.send(...toShard(call, options)));
   }
 
   /**
@@ -181,10 +184,11 @@ export class ClusterAdmin {
    */
   async updateMember(
     member: MemberRef,
-    addresses: MemberAddressesBody & CallOptions,
+    addresses: MemberAddressesBody & ShardOptions,
   ): Promise<ChangeResponse> {
-    const options = callOptionsOf(addresses, { peerAddress: textRule, clientAddress: textRule });
-    const { signal: _signal, timeoutMs: _timeoutMs, ...body } = addresses;
+    callOptionsOf(addresses, { peerAddress: textRule, clientAddress: textRule, shard: shardRule });
+    const { peerAddress, clientAddress, ...options } = addresses;
+    const body = { peerAddress, clientAddress };
     return decodeChange(await this.#send("PATCH", { path: memberPath(member), body }, options));
   }
 
@@ -198,7 +202,7 @@ export class ClusterAdmin {
    */
   async transferLeader(
     target: MemberRef | null,
-    options: CallOptions = {},
+    options: ShardOptions = {},
   ): Promise<LeaderResponse> {
     if (target !== null) check("the target", target, memberRule);
     const body = target === null ? {} : { target };
@@ -263,13 +267,13 @@ export class ClusterAdmin {
    * console.log(await client.admin.history({ everyMs: 120_000 }));
    */
   async history(
-    options: CallOptions & { readonly everyMs?: number; readonly sinceMs?: number } = {},
+    options: ShardOptions & { readonly everyMs?: number; readonly sinceMs?: number } = {},
   ): Promise<ClusterHistory> {
-    const call = callOptionsOf(options, { everyMs: durationRule, sinceMs: timeRule });
-    const { everyMs = 5_000, sinceMs = 0 } = options;
+    callOptionsOf(options, { everyMs: durationRule, sinceMs: timeRule, shard: shardRule });
+    const { everyMs = 5_000, sinceMs = 0, ...call } = options;
     const path = `/v1/cluster/history?every=${everyMs}&since=${sinceMs}`;
     return decodeClusterHistory(
-      await this.#requester.send({ kind: "read", method: "GET", path }, call),
+      await this.#requester.send(...toShard({ kind: "read", method: "GET", path }, call)),
     );
   }
 
@@ -280,9 +284,9 @@ export class ClusterAdmin {
    * @example
    * console.log(await client.admin.security());
    */
-  async security(options: CallOptions = {}): Promise<ClusterSecurity> {
+  async security(options: ShardOptions = {}): Promise<ClusterSecurity> {
     const call = { kind: "read", method: "GET", path: "/v1/cluster/security" } as const;
-    return decodeClusterSecurity(await this.#requester.send(call, options));
+    return decodeClusterSecurity(await this.#requester.send(...toShard(call, options)));
   }
 
   /**
@@ -295,6 +299,19 @@ export class ClusterAdmin {
   async shards(options: CallOptions = {}): Promise<ShardsResponse> {
     const call = { kind: "read", method: "GET", path: "/v1/shards" } as const;
     return decodeShards(await this.#requester.send(call, options));
+  }
+
+  /**
+   * Returns the partition and the shard of a key, which needn't exist. Needs the `admin` verb.
+   *
+   * @example
+   * console.log((await client.admin.locate("users/anna/name")).shard);
+   */
+  async locate(key: Bytes, options: CallOptions = {}): Promise<KeyLocation> {
+    const path = `/v1/shards/locate?key=${encodeKeyQuery(toKey(key))}`;
+    return decodeKeyLocation(
+      await this.#requester.send({ kind: "read", method: "GET", path }, options),
+    );
   }
 
   /**
@@ -333,18 +350,18 @@ export class ClusterAdmin {
     );
   }
 
-  #post(path: string, body: object | null, options: CallOptions): Promise<HttpResponse> {
+  #post(path: string, body: object | null, options: ShardOptions): Promise<HttpResponse> {
     return this.#send("POST", { path, body }, options);
   }
 
   #send(
     method: "POST" | "PUT" | "PATCH" | "DELETE",
     request: { readonly path: string; readonly body: object | null },
-    options: CallOptions,
+    options: ShardOptions,
   ): Promise<HttpResponse> {
     const { path, body } = request;
     const content =
       body === null ? { headers: {}, body: null } : { headers: jsonHeaders, body: jsonBody(body) };
-    return this.#requester.send({ kind: "write", method, path, ...content }, options);
+    return this.#requester.send(...toShard({ kind: "write", method, path, ...content }, options));
   }
 }

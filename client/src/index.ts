@@ -1,5 +1,17 @@
 /** Exports of @kvcluster/client: what other packages may use is exported here by name. */
 
+export type {
+  KeyBounds,
+  KeyLocation,
+  MoveRequest,
+  MoveStatus,
+  ShardAddress,
+  ShardingRequest,
+  ShardRange,
+  ShardStatus,
+  ShardsResponse,
+  ShardUsage,
+} from "@kvcluster/protocol";
 export { KVStoreClient } from "./client.ts";
 export { type AccessQuestion, ClusterAdmin, type MemberRef } from "./cluster-admin.ts";
 export type { BarrierOptions } from "./concurrency/barrier.ts";
@@ -61,6 +73,7 @@ export type {
   ReadOptions,
   SetOptions,
 } from "./requests.ts";
+export type { ShardOptions } from "./shard-options.ts";
 export type { SnapshotOptions, SnapshotStream } from "./snapshot-stream.ts";
 export { mintToken } from "./token.ts";
 export type {

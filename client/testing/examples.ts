@@ -181,6 +181,9 @@ async () => {
 console.log((await client.admin.shards()).ranges);
 },
 async () => {
+console.log((await client.admin.locate("users/anna/name")).shard);
+},
+async () => {
 await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
 },
 async () => {

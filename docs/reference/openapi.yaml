@@ -940,6 +940,9 @@ components:
           type: string
           pattern: ^[0-9a-f]{32}$
           description: 32 hexadecimal digits
+        shard:
+          type: integer
+          description: Omitted unless the store has several
         node:
           type: object
           required:
@@ -2176,6 +2179,9 @@ components:
           anyOf:
             - type: string
             - type: "null"
+        shard:
+          type: integer
+          description: The setting sharding.shard, if any
         incarnation:
           type: string
           description: Identifies this node when it is added
@@ -3424,6 +3430,14 @@ paths:
           description: Request deadline in milliseconds
         - schema:
             type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
+            type: integer
             minimum: 1
           in: header
           name: X-KV-Timeout-Ms
@@ -3545,6 +3559,14 @@ paths:
           description: Request deadline in milliseconds
         - schema:
             type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
+            type: integer
             minimum: 1
           in: header
           name: X-KV-Timeout-Ms
@@ -3581,6 +3603,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: integer
             minimum: 1
@@ -3622,6 +3652,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: string
           in: path
@@ -3670,6 +3708,14 @@ paths:
           required: false
           description: Request deadline in milliseconds
         - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
             type: string
           in: path
           name: id
@@ -3716,6 +3762,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: string
           in: path
@@ -3769,6 +3823,14 @@ paths:
           required: false
           description: Request deadline in milliseconds
         - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
             type: string
           in: path
           name: id
@@ -3821,6 +3883,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: integer
             minimum: 1
@@ -3920,6 +3990,14 @@ paths:
           required: false
           description: Request deadline in milliseconds
         - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
             type: string
           in: path
           name: id
@@ -3974,6 +4052,14 @@ paths:
           description: Request deadline in milliseconds
         - schema:
             type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
+        - schema:
+            type: integer
             minimum: 1
           in: header
           name: X-KV-Timeout-Ms
@@ -4011,6 +4097,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: integer
             minimum: 1
@@ -4064,6 +4158,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: integer
             minimum: 1
@@ -4242,6 +4344,7 @@ paths:
                 description: OK
                 type: object
                 required:
+                  - version
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -4253,6 +4356,9 @@ paths:
                   - lastMove
                   - hotspots
                 properties:
+                  version:
+                    type: integer
+                    minimum: 0
                   prefixes:
                     type: array
                     items:
@@ -4662,6 +4768,7 @@ paths:
                 description: OK
                 type: object
                 required:
+                  - version
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -4673,6 +4780,9 @@ paths:
                   - lastMove
                   - hotspots
                 properties:
+                  version:
+                    type: integer
+                    minimum: 0
                   prefixes:
                     type: array
                     items:
@@ -4990,6 +5100,63 @@ paths:
             application/problem+json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /v1/shards/locate:
+    get:
+      operationId: getV1ShardsLocate
+      summary: Get the partition and the shard of a key
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: string
+            format: binary
+          in: query
+          name: key
+          required: false
+          description: Required. It needn't exist
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - partition
+                  - shard
+                properties:
+                  partition:
+                    anyOf:
+                      - type: object
+                        properties:
+                          key:
+                            type: string
+                          keyBase64:
+                            type: string
+                      - type: "null"
+                  shard:
+                    type: integer
+                    minimum: 0
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /v1/shards/move:
     post:
       operationId: postV1ShardsMove
@@ -5044,6 +5211,7 @@ paths:
                 description: OK
                 type: object
                 required:
+                  - version
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -5055,6 +5223,9 @@ paths:
                   - lastMove
                   - hotspots
                 properties:
+                  version:
+                    type: integer
+                    minimum: 0
                   prefixes:
                     type: array
                     items:
@@ -5408,6 +5579,7 @@ paths:
                 description: OK
                 type: object
                 required:
+                  - version
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -5419,6 +5591,9 @@ paths:
                   - lastMove
                   - hotspots
                 properties:
+                  version:
+                    type: integer
+                    minimum: 0
                   prefixes:
                     type: array
                     items:
@@ -5796,6 +5971,14 @@ paths:
           name: timeout
           required: false
           description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 15
+          in: query
+          name: shard
+          required: false
+          description: The shard whose leader responds. By default, the node responds for its own shard
         - schema:
             type: integer
             minimum: 1

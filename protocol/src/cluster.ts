@@ -81,6 +81,8 @@ const clusterMemberFields = {
 /** Response to `GET /v1/cluster`: how this node sees the cluster. */
 export interface ClusterStatus {
   readonly clusterId: string;
+  /** The shard that this describes. Omitted unless the store has several. */
+  readonly shard?: number;
   readonly node: {
     readonly id: number;
     readonly name: string;
@@ -102,6 +104,7 @@ export const clusterStatusSchema: JsonSchema<ClusterStatus> = schemaOf<ClusterSt
   Type.Object(
     {
       clusterId: clusterIdField,
+      shard: Type.Optional(Type.Integer({ description: "Omitted unless the store has several" })),
       node: Type.Object({
         id: nodeIdField,
         name: nameField,

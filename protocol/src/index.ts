@@ -143,6 +143,8 @@ export {
 } from "./security.ts";
 export {
   type KeyBounds,
+  type KeyLocation,
+  keyLocationSchema,
   type MoveRequest,
   type MoveStatus,
   moveRequestSchema,

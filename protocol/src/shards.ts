@@ -135,6 +135,8 @@ export interface MoveStatus extends KeyBounds {
 
 /** Response of `GET /v1/shards`, and of the requests that change shards. */
 export interface ShardsResponse {
+  /** Grows with each request and move. A node that can't reach shard 0 may report an older one. */
+  readonly version: number;
   /** The declared prefixes in force. */
   readonly prefixes: readonly string[];
   /** Those that replace them once the partitions of removed ones are on shard 0, or null. */
@@ -181,6 +183,7 @@ const move = Type.Union([
 /** JSON schema of {@link ShardsResponse}. */
 export const shardsResponseSchema: JsonSchema<ShardsResponse> = schemaOf<ShardsResponse>()(
   Type.Object({
+    version: count,
     prefixes: Type.Array(Type.String()),
     pendingPrefixes: Type.Union([Type.Array(Type.String()), Type.Null()]),
     balance: Type.Boolean(),
@@ -209,4 +212,17 @@ export const shardsResponseSchema: JsonSchema<ShardsResponse> = schemaOf<ShardsR
       }),
     ),
   }),
+);
+
+/** Response of `GET /v1/shards/locate`. */
+export interface KeyLocation {
+  /** The directory or key that names its partition. null: it's outside all declared prefixes. */
+  readonly partition: JsonKey | null;
+  /** The number of the shard that owns it. */
+  readonly shard: number;
+}
+
+/** JSON schema of {@link KeyLocation}. */
+export const keyLocationSchema: JsonSchema<KeyLocation> = schemaOf<KeyLocation>()(
+  Type.Object({ partition: Type.Union([key, Type.Null()]), shard: count }),
 );

@@ -142,6 +142,8 @@ export interface NodeStatus {
   readonly uptimeSeconds: number;
   /** null while blank. */
   readonly clusterId: string | null;
+  /** The setting `sharding.shard`, if the node has it. Sizes and revisions are this shard's. */
+  readonly shard?: number;
   /** Identifies this node when it is added. A blank node has a new one after each start. */
   readonly incarnation: string;
   readonly logBytes: number;
@@ -178,6 +180,7 @@ export const nodeStatusSchema: JsonSchema<NodeStatus> = schemaOf<NodeStatus>()(
       phase: phaseField,
       uptimeSeconds: Type.Number(),
       clusterId: Type.Union([Type.String(), Type.Null()]),
+      shard: Type.Optional(Type.Integer({ description: "The setting sharding.shard, if any" })),
       incarnation: Type.String({
         description: "Identifies this node when it is added",
       }),

@@ -37,6 +37,8 @@ Each node serves them in the Prometheus text format under \`/metrics\` on its me
 omitted, not zero. No label takes values from clients: \`route\` is a
 route of the API, \`code\` a code of [the error table](errors.md), \`peer\` a member's name.
 
+On a node with the setting \`sharding.shard\`, every metric also has the label \`shard\`.
+
 ${metricGroups.map(section).join("\n")}
 ## Node.js and the operating system
 

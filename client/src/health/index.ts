@@ -4,6 +4,7 @@
  */
 
 export { findAccessProblems, quotaState } from "./access.ts";
+export { byteUnitOf, formatBytes } from "./bytes.ts";
 export {
   type ClusterObservation,
   findClusterProblems,
@@ -23,3 +24,12 @@ export {
   findSecurityProblems,
   leaderReport,
 } from "./security.ts";
+export {
+  copiedShare,
+  describeHotspot,
+  describeMove,
+  describePartition,
+  describePhase,
+  describeRange,
+  findShardProblems,
+} from "./shards.ts";

@@ -24,6 +24,8 @@ import {
   deleteResponseSchema,
   headers,
   type JsonSchema,
+  type KeyLocation,
+  keyLocationSchema,
   type LeaderResponse,
   type LeaseDetails as LeaseDetailsDocument,
   type LeaseList,
@@ -153,6 +155,7 @@ export const decodeClusterHistory: Decode<ClusterHistory> = documentOf(
   "ClusterHistory",
 );
 export const decodeShards: Decode<ShardsResponse> = documentOf(shardsResponseSchema, "shards");
+export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
 export const decodeClusterSecurity: Decode<ClusterSecurity> = documentOf(
   clusterSecuritySchema,
   "ClusterSecurity",

@@ -199,7 +199,11 @@ export class KvNode implements NodeService {
     serve: (port) => {
       this.#localPort = port;
     },
+    serveAdmin: (handler) => {
+      this.#adminHandler = handler;
+    },
   };
+  #adminHandler: ShardsSetup["admin"];
   #localPort: ShardsSetup["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
@@ -471,6 +475,7 @@ export class KvNode implements NodeService {
       log,
       keys,
       port: (writer) => this.#localPort(writer),
+      admin: this.#adminHandler,
       usage: () => usage.local(),
       freeBytes: () => monitor.spareBytes(),
     });

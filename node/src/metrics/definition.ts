@@ -8,7 +8,7 @@ import type { ClientLimitName } from "@kvcluster/protocol";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
-import type { AuditStats, MemoryUsage, WatchStats } from "../service/index.ts";
+import type { AuditStats, MemoryUsage, ShardingStats, WatchStats } from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";
 
 export type MetricUnit = "seconds" | "bytes" | "entries" | "items" | "boolean" | "info";
@@ -48,6 +48,8 @@ export interface Snapshot {
   readonly audit: AuditStats | null;
   /** Requests rejected because their client was at its limit. */
   readonly limited: ReadonlyMap<ClientLimitName, number>;
+  /** null unless the store has several shards. */
+  readonly sharding: ShardingStats | null;
 }
 
 /** A metric whose samples are read when the page is asked for; none: it is absent from the page. */

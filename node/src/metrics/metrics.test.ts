@@ -169,3 +169,32 @@ test("the history goes on while the process has no free descriptor", (t) => {
   const { stats } = metrics.history(0, 0).series;
   assert.deepEqual([stats.memoryBytes, stats.reads], [[null], [0]]);
 });
+
+test("every sample of a shard's node has its number", async () => {
+  const hot = { shard: 1, kind: "hot" } as const;
+  const metrics = createMetrics({
+    ...makeSources(() => leaderStatus),
+    shard: 0,
+    sharding: () => ({
+      available: [true, false],
+      move: { ageMs: 1500, copiedBytes: 10, totalBytes: 40 },
+      hotspots: [hot, hot, { shard: 1, kind: "large" }],
+    }),
+  });
+  metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
+  const page = parseExposition(await metrics.render());
+  const samples = [...page.values()].flatMap((metric) => [...metric.samples]);
+  for (const [sample] of samples) assert.match(sample, /[{,]shard="0"/);
+  assert.deepEqual(
+    samples.filter(([sample]) => sample.startsWith("kvcluster_shard_")),
+    [
+      ['kvcluster_shard_available{target="0",shard="0"}', 1],
+      ['kvcluster_shard_available{target="1",shard="0"}', 0],
+      ['kvcluster_shard_hotspots{target="1",kind="hot",shard="0"}', 2],
+      ['kvcluster_shard_hotspots{target="1",kind="large",shard="0"}', 1],
+      ['kvcluster_shard_move_age_seconds{shard="0"}', 1.5],
+      ['kvcluster_shard_move_copied_bytes{shard="0"}', 10],
+      ['kvcluster_shard_move_size_bytes{shard="0"}', 40],
+    ],
+  );
+});

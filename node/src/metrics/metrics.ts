@@ -29,6 +29,7 @@ import {
   requestCountDoc,
   requestDurationDoc,
 } from "./request-recorder.ts";
+import { shardMetrics } from "./shard-metrics.ts";
 
 /** Where the metrics come from; each is asked once for each scrape. */
 export interface MetricsSources {
@@ -45,6 +46,9 @@ export interface MetricsSources {
   readonly memory: () => Snapshot["memory"];
   readonly limited: () => Snapshot["limited"];
   readonly audit: () => Snapshot["audit"];
+  /** The setting `sharding.shard`. Unless it's -1, every sample has it as a label. */
+  readonly shard: number;
+  readonly sharding: () => Snapshot["sharding"];
 }
 
 export interface Metrics extends MetricsPage, RequestMetrics {
@@ -81,6 +85,7 @@ const pulledGroups: readonly { readonly title: string; readonly metrics: PulledM
   { title: "Watches", metrics: [...watchMetrics] },
   { title: "Memory budget", metrics: [...memoryMetrics] },
   { title: "Peers", metrics: [...peerMetrics] },
+  { title: "Sharding", metrics: [...shardMetrics] },
   { title: "Access", metrics: [...accessMetrics] },
   { title: "Encryption", metrics: [...encryptionMetrics] },
 ];
@@ -116,6 +121,7 @@ function takeSnapshot(sources: MetricsSources): Snapshot {
     memory: sources.memory(),
     limited: sources.limited(),
     audit: sources.audit(),
+    sharding: sources.sharding(),
   };
 }
 
@@ -159,8 +165,8 @@ function makeRegistry(requests: RequestRecorder, snapshot: () => Snapshot): Regi
   return registry;
 }
 
-function makeStorageHistogram({ name }: MetricDoc): DurationHistogram {
-  return createDurationHistogram({ name, labels: {}, buckets: storageBuckets });
+function makeStorageHistogram({ name }: MetricDoc, labels: Sample["labels"]): DurationHistogram {
+  return createDurationHistogram({ name, labels, buckets: storageBuckets });
 }
 
 /** Reading the RSS opens a file, which fails if the process is out of file descriptors. */
@@ -195,14 +201,16 @@ function describeNode({
 
 /** Makes the metrics of a node; cheap until the page is asked for. */
 export function createMetrics(sources: MetricsSources): Metrics {
-  const requests = createRequestRecorder();
-  const logSync = makeStorageHistogram(logSyncDoc);
-  const apply = makeStorageHistogram(applyDoc);
+  const labels = sources.shard < 0 ? {} : { shard: String(sources.shard) };
+  const requests = createRequestRecorder(labels);
+  const logSync = makeStorageHistogram(logSyncDoc, labels);
+  const apply = makeStorageHistogram(applyDoc, labels);
   let snapshot: Snapshot | null = null;
   const registry = makeRegistry(requests, () => {
     snapshot ??= takeSnapshot(sources);
     return snapshot;
   });
+  registry.setDefaultLabels(labels);
   let underway: Promise<string> | null = null;
   const stats = new MetricHistory();
   const leaders = new LeaderLog();

@@ -87,16 +87,17 @@ export interface RequestRecorder extends RequestMetrics {
   renderDurations(): string;
 }
 
-function makeCounts(method: string, route: string): Counts {
+function makeCounts(method: string, route: string, labels: Sample["labels"]): Counts {
   const duration = createDurationHistogram({
     name: requestDurationDoc.name,
-    labels: { method, route },
+    labels: { method, route, ...labels },
     buckets: requestBuckets,
   });
   return { method, route, duration, codes: new Map() };
 }
 
-export function createRequestRecorder(): RequestRecorder {
+/** @param labels added to the histograms, which the registry doesn't render */
+export function createRequestRecorder(labels: Sample["labels"] = {}): RequestRecorder {
   const routes = new Map<string, Map<string, Counts>>();
 
   function addRoute(route: string): Map<string, Counts> {
@@ -108,7 +109,7 @@ export function createRequestRecorder(): RequestRecorder {
   }
 
   function addCounts(byMethod: Map<string, Counts>, method: string, route: string): Counts {
-    const counts = byMethod.get(method) ?? makeCounts(method, route);
+    const counts = byMethod.get(method) ?? makeCounts(method, route, labels);
     byMethod.set(method, counts);
     return counts;
   }

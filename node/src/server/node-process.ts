@@ -33,6 +33,7 @@ import {
   type Sealer,
   Service,
   type ShardAccess,
+  shardingStats,
 } from "../service/index.ts";
 import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
@@ -139,6 +140,8 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
     audit: () => audit?.stats() ?? null,
+    shard: config.sharding.shard,
+    sharding: () => shardingStats(node.shards.current()),
   });
   metrics = made;
   const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
@@ -208,6 +211,8 @@ async function serveReason(
     memory: () => service.memory.usage(),
     limited: () => service.clients.rejected,
     audit: () => audit?.stats() ?? null,
+    shard: setup.config.sharding.shard,
+    sharding: () => null,
   });
   return await startServers(setup, { service, auth, metrics });
 }

@@ -13,7 +13,7 @@ import type {
 } from "@kvcluster/protocol";
 import type { Member } from "../raft/index.ts";
 import type { ClientIdentity, NodeService, ReplicaPort, ReplicaService } from "../replica/index.ts";
-import type { RoutedRequest, Shards } from "../shards/index.ts";
+import type { AdminHandler, RoutedRequest, Shards } from "../shards/index.ts";
 import { identityOf } from "./admin/membership.ts";
 import { type AdminPort, type ReplicaAdmin, requireServing } from "./admin/port.ts";
 import { ApiError } from "./api-error.ts";
@@ -96,6 +96,8 @@ export interface ShardAccess {
   current(): Shards | null;
   /** Provides the local replica for routed calls, which their own gate has authorized. */
   serve(port: (writer: ClientIdentity | null) => ReplicaPort): void;
+  /** Sets the handler for forwarded requests of administrators, before the node starts. */
+  serveAdmin?(handler: AdminHandler): void;
 }
 
 /** The dependencies of the gate. */
@@ -116,6 +118,7 @@ export class Gate {
   readonly #tasks: TaskQueue;
   readonly #clients: Clients;
   readonly #shards: ShardAccess | undefined;
+  readonly #forwardedAdmins = new WeakSet<Caller>();
   /**
    * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
    */
@@ -296,8 +299,16 @@ export class Gate {
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN
    */
   nodeForAdmin(caller: Caller): AdminPort {
-    this.#check(caller, ADMIN_PERMISSIONS);
+    if (!this.#forwardedAdmins.has(caller)) this.#check(caller, ADMIN_PERMISSIONS);
     return this.#audited(caller);
+  }
+
+  /**
+   * Lets a caller use `nodeForAdmin`, because another node has checked its `admin` verb. The peer
+   * transport has authenticated that node. The audit log here names the caller.
+   */
+  admitForwarded(caller: Caller): void {
+    this.#forwardedAdmins.add(caller);
   }
 
   /** The ID that clients see: in a sharded store, that of shard 0. null on a blank node. */

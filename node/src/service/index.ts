@@ -9,6 +9,7 @@ export { type Backup, encodeBackup } from "./admin/backup.ts";
 export type { OwnHistory } from "./admin/cluster.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
+export { type ShardingStats, shardingStats } from "./admin/sharding.ts";
 export { ApiError, codeOf, toApiError } from "./api-error.ts";
 export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
 export type {

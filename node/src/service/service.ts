@@ -14,6 +14,7 @@ import { Imports } from "./admin/import.ts";
 import { Maintenance } from "./admin/maintenance.ts";
 import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries.ts";
 import { type PortCertificates, Security } from "./admin/security.ts";
+import { ShardForwarding } from "./admin/shard-forwarding.ts";
 import { Sharding } from "./admin/sharding.ts";
 import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
@@ -106,6 +107,7 @@ export class Service {
   readonly etcdMembers: EtcdMembers;
   readonly imports: Imports;
   readonly sharding: Sharding;
+  readonly forwarding: ShardForwarding;
   readonly maintenance: Maintenance;
   readonly security: Security;
   readonly health: Health;
@@ -162,6 +164,7 @@ export class Service {
     this.cluster = new Cluster(gate, { queries, history: ports.history, watches: this.watches });
     this.etcdMembers = new EtcdMembers(gate, queries, config);
     this.sharding = new Sharding(gate);
+    this.forwarding = new ShardForwarding(gate, shards, config.sharding.shard);
     this.imports = new Imports(gate, shared);
     this.maintenance = new Maintenance(gate, { ...ports, tasks });
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });

@@ -74,6 +74,8 @@ export class Host {
       },
       census: () => census.take(),
       load: async () => load.recent(),
+      adminRead: setup.admin ?? rejectAdmin,
+      adminChange: setup.admin ?? rejectAdmin,
     };
   }
 
@@ -183,6 +185,10 @@ export class Host {
     while (this.#revision <= revision && !deadline.hasPassed) await this.#applied.wait();
     return null;
   }
+}
+
+function rejectAdmin(): Promise<never> {
+  return Promise.reject(new ReplicaError("STARTING", "this node serves no forwarded requests"));
 }
 
 async function getEach(

@@ -7,6 +7,7 @@ export { findHotspots } from "./balancing/balancer.ts";
 export { hasNewPrefixes, isSettled } from "./balancing/coordinator.ts";
 export { loadIn, type Survey, sizeIn, survey } from "./balancing/survey.ts";
 export type {
+  AdminHandler,
   Channel,
   ChannelAcceptor,
   ChannelHandlers,

@@ -43,6 +43,9 @@ export interface QuotaUsage extends PrefixUsage {
   readonly prefix: string;
 }
 
+/** Executes an administrator's request that a node of any shard has authorized and forwarded. */
+export type AdminHandler = (request: Uint8Array, deadlineMs: number) => Promise<Uint8Array>;
+
 export interface ShardsSetup {
   /** The number of this node's shard. */
   readonly shard: number;
@@ -62,6 +65,8 @@ export interface ShardsSetup {
    * @throws an error with a code if this node doesn't serve
    */
   port(writer: ClientIdentity | null): ReplicaPort;
+  /** Left out: such requests are rejected. */
+  readonly admin?: AdminHandler | undefined;
   /** Of all records on this node, also those that its shard doesn't own. */
   usage(): readonly QuotaUsage[];
   /** Disk space that a move may fill. */

@@ -95,7 +95,9 @@ export class Shards implements Router, OtherShards {
 
   /** Known to the leader of shard 0. */
   get hotspots(): readonly Hotspot[] {
-    return this.#host.role() === "leader" ? this.#coordinator.hotspots : [];
+    // The surveys end when the last other shard leaves.
+    const isSurveying = this.#host.role() === "leader" && this.topology.isSharded;
+    return isSurveying ? this.#coordinator.hotspots : [];
   }
 
   /** The whole store's usage of each prefix with a quota. That of other shards is a moment old. */

@@ -241,6 +241,8 @@ export function makeSources(status: (() => ReplicaStatus) | null): MetricsSource
     watches: () => ({ open: 3, changesSent: 40 }),
     limited: () => new Map([["watches", 7]]),
     audit: () => ({ entries: 50, lost: 6, isFailing: true, sealed: null }),
+    shard: -1,
+    sharding: () => null,
   };
 }
 

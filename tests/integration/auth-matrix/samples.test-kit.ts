@@ -69,6 +69,7 @@ const samples: Readonly<Record<string, Sample>> = {
   },
   "POST /v1/compact": admin(json("POST", "/v1/compact", { revision: 1 })),
   "GET /v1/cluster": admin({ method: "GET", url: "/v1/cluster" }),
+  "GET /v1/shards/locate": admin({ method: "GET", url: "/v1/shards/locate?key=k" }),
   "GET /v1/cluster/history": admin({ method: "GET", url: "/v1/cluster/history?own=true" }),
   "GET /v1/cluster/watches": admin({ method: "GET", url: "/v1/cluster/watches?own=true" }),
   "GET /v1/cluster/security": admin({ method: "GET", url: "/v1/cluster/security?own=true" }),

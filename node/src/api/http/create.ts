@@ -17,6 +17,7 @@ import { rangeRoutes } from "./routes/ranges.ts";
 import { shardRoutes } from "./routes/shards.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { watchRoutes } from "./routes/watch.ts";
+import { serveForwarded } from "./shard-route.ts";
 
 /** Dependencies of the HTTP server. */
 export interface HttpServerOptions {
@@ -45,6 +46,7 @@ export const apiRoutes: readonly Route[] = [
 
 /** Creates the server for `listen.http`. It accepts connections after `listen()`. */
 export function createHttpServer({ config, certificate, ...ports }: HttpServerOptions): ApiServer {
+  serveForwarded(ports.service, apiRoutes, config.limits);
   return new ApiServer({
     ...ports,
     routes: apiRoutes,

@@ -68,7 +68,7 @@ export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
  */
 type Access = Verb | "token" | "public";
 
-interface RouteOptions<Query extends TProperties, Body>
+export interface RouteOptions<Query extends TProperties, Body>
   extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit"> {
   readonly method: Method;
   /** In fastify's syntax: `/v1/cluster/members/:id`. */
@@ -114,6 +114,8 @@ export interface Route extends BodyRules {
   /** Validates headers on the fast path. @throws ApiError INVALID_HEADER */
   readonly checkHeaders: (headers: Fields) => void;
   handler(call: Call<object>): Promise<Response>;
+  /** Set by `shardRoute`: responds for this node's shard, without forwarding. */
+  handleHere?(call: Call<object>): Promise<Response>;
 }
 
 function fields(properties: TProperties): FieldsSchema {

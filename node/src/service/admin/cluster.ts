@@ -112,7 +112,11 @@ export class Cluster {
   /** Returns the members and the leader as this node knows them, without a read barrier. */
   status(caller: Caller): ClusterStatus {
     const status = this.#gate.replicaForAdmin(caller).status();
-    return clusterStatus(identityOf(this.#gate.nodeForAdmin(caller)), status);
+    const topology = this.#gate.shardsForAdmin(caller)?.topology;
+    return {
+      ...clusterStatus(identityOf(this.#gate.nodeForAdmin(caller)), status),
+      ...(topology?.isSharded && { shard: topology.own.number }),
+    };
   }
 
   /** Returns the members' recent metrics. */

@@ -64,6 +64,7 @@ export class Maintenance {
       phase: node.phase(),
       uptimeSeconds: Math.round(process.uptime()),
       clusterId: node.identity()?.clusterId ?? null,
+      ...(config.sharding.shard < 0 ? {} : { shard: config.sharding.shard }),
       incarnation: node.incarnation(),
       logBytes: stats?.logBytes ?? 0,
       stateBytes: stats?.stateBytes ?? 0,

@@ -1,6 +1,8 @@
 /** The administration of shards. shards/admin.ts checks and executes the changes. */
 import {
+  type JsonKey,
   type KeyBounds,
+  type KeyLocation,
   type MoveRequest,
   type MoveStatus,
   SHARD_RETAIN_MS_DEFAULT,
@@ -14,8 +16,11 @@ import {
   byStart,
   fromBound,
   type Interval,
+  keyInterval,
   LAST,
   type Move,
+  type Partition,
+  partitionOf,
   toBound,
 } from "../../kv/index.ts";
 import {
@@ -50,18 +55,17 @@ export class Sharding {
   async status(caller: Caller): Promise<ShardsResponse> {
     const topology = this.#gate.shardsForAdmin(caller)?.topology;
     if (topology === undefined) return this.#unsharded(caller);
-    const refresh = (shard: Topology["home"]) =>
-      shard.readBarrier(topology.deadline(REFRESH_MS)).catch(tolerate);
-    await refresh(topology.home);
+    await refresh(topology, [topology.home]);
     if (topology.map.version === 0) return this.#unsharded(caller);
     // The ranges are read after the map, so they include every move that it reports as ended.
     const { map, shards } = topology;
-    await Promise.all(shards.map(refresh));
+    await refresh(topology, shards);
     const move = map.move && describeRunning(topology, map.move);
     const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
     const isComplete = surveys.every(({ isCurrent }) => isCurrent);
     const hotspots = isComplete ? findHotspots({ map, surveys, nowMs: Date.now() }) : [];
     return {
+      version: map.version,
       prefixes: map.prefixes.map(toText),
       pendingPrefixes: hasNewPrefixes(map) ? map.wantedPrefixes.map(toText) : null,
       balance: map.balances,
@@ -83,9 +87,29 @@ export class Sharding {
       lastMove: map.last && describeEnded(map.last.move, map.last.cancelReason),
       hotspots: hotspots.map(({ partition, ...rest }) => ({
         ...rest,
-        partition: partition.isDefault ? null : toBounds(partition).start,
+        partition: nameOf(partition),
       })),
     };
+  }
+
+  /**
+   * Returns a key's partition and shard. The key needn't exist, and the shard needn't be up.
+   * @throws ReplicaError SHARD_UNAVAILABLE if this node can't find out
+   */
+  async locate(caller: Caller, key: Uint8Array): Promise<KeyLocation> {
+    const topology = this.#gate.shardsForAdmin(caller)?.topology;
+    if (topology === undefined) return { partition: null, shard: 0 };
+    const deadline = topology.deadline(caller.deadlineMs);
+    const bound = toBound(key);
+    await refresh(topology, topology.shards);
+    for (;;) {
+      const pieces = topology.route(keyInterval(bound));
+      const shard = typeof pieces === "string" ? undefined : pieces[0]?.shard.number;
+      if (shard !== undefined) {
+        return { partition: nameOf(partitionOf(topology.map.prefixes, bound)), shard };
+      }
+      await topology.awaitOwner(bound, deadline);
+    }
   }
 
   /** Declares the shards and prefixes. Repeating a request changes nothing. */
@@ -140,6 +164,7 @@ export class Sharding {
     };
     const health = { available: leader !== null, leader, revision, freeBytes: 0 };
     return {
+      version: 0,
       prefixes: [],
       pendingPrefixes: null,
       balance: false,
@@ -152,6 +177,42 @@ export class Sharding {
       hotspots: [],
     };
   }
+}
+
+/** What the metrics show of sharding. */
+export interface ShardingStats {
+  /** By number, as this node sees them. */
+  readonly available: readonly boolean[];
+  /** Only the leader of shard 0 reports the move and the hotspots. */
+  readonly move:
+    | (Pick<MoveStatus, "copiedBytes" | "totalBytes"> & { readonly ageMs: number })
+    | null;
+  readonly hotspots: readonly Omit<ShardsResponse["hotspots"][number], "partition">[];
+}
+
+/** Uses only what this node already knows. null unless the store has several shards. */
+export function shardingStats(shards: Shards | null): ShardingStats | null {
+  if (shards === null || !shards.topology.isSharded) return null;
+  const { topology, setup, hotspots } = shards;
+  const isCoordinator = setup.shard === 0 && setup.driver().status().raft.role === "leader";
+  const move = isCoordinator ? topology.map.move : null;
+  return {
+    available: topology.shards.map(({ isDown }) => !isDown),
+    move: move && {
+      ...describeRunning(topology, move),
+      ageMs: Math.max(0, setup.runtime.wallMs() - move.startedAtMs),
+    },
+    hotspots,
+  };
+}
+
+async function refresh(topology: Topology, shards: Topology["shards"]): Promise<void> {
+  const deadline = topology.deadline(REFRESH_MS);
+  await Promise.all(shards.map((one) => one.readBarrier(deadline).catch(tolerate)));
+}
+
+function nameOf(partition: Partition): JsonKey | null {
+  return partition.isDefault ? null : toBounds(partition).start;
 }
 
 function toText(prefix: string): string {

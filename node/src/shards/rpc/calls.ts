@@ -148,6 +148,9 @@ interface Methods {
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
+  /** An administrator's request about this shard's members. Only the service can decode it. */
+  adminRead: [Uint8Array, Uint8Array];
+  adminChange: [Uint8Array, Uint8Array];
 }
 
 export type Method = keyof Methods;
@@ -259,6 +262,8 @@ export const FORMATS: {
     }),
   ],
   load: [nothing, struct({ perSecond: u64, keys: list(text) })],
+  adminRead: [bytes, bytes],
+  adminChange: [bytes, bytes],
 };
 
 export const methodFormat: Format<Method> = oneOf(
@@ -273,7 +278,13 @@ export const NEED_LEADER: ReadonlySet<Method> = new Set<Method>([
   "advance",
   "timeToLive",
   "readBatch",
+  "adminChange",
 ]);
+
+/** Without a response, the outcome of such a call is unknown, so it's never sent again. */
+export function isChange(method: Method): boolean {
+  return method === "propose" || method === "adminChange";
+}
 
 /** A frame is sent as soon as it has this size. */
 export const FRAME_BYTES: number = 256 * 1024;

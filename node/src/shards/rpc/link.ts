@@ -8,6 +8,7 @@ import {
   FORMATS,
   FRAME_BYTES,
   failureFormat,
+  isChange,
   type Method,
   methodFormat,
   REPORT_MS,
@@ -115,7 +116,7 @@ export class Link {
 
   /** Fails the calls that can safely go to another member. */
   abandonReads(why: string): void {
-    this.#abandon(why, ({ method }) => method !== "propose");
+    this.#abandon(why, ({ method }) => !isChange(method));
   }
 
   close(): void {
@@ -184,7 +185,7 @@ export class Link {
     for (const [id, pending] of this.#pending) {
       if (!isAbandoned(pending)) continue;
       this.#pending.delete(id);
-      const code = pending.method === "propose" ? "OUTCOME_UNKNOWN" : RETRY;
+      const code = isChange(pending.method) ? "OUTCOME_UNKNOWN" : RETRY;
       pending.reject(new CallError({ code, message }));
     }
   }

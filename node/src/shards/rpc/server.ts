@@ -8,6 +8,7 @@ import {
   FRAME_BYTES,
   failureFormat,
   type Handlers,
+  isChange,
   type Method,
   methodFormat,
   NEED_LEADER,
@@ -92,7 +93,7 @@ export class ShardServer {
 
   async #serve<M extends Method>(session: Session, call: Call<M>): Promise<void> {
     const { method, request, deadlineMs, minIndex } = call;
-    const isProposal = method === "propose";
+    const isProposal = isChange(method);
     if (isProposal) this.#proposals += 1;
     try {
       if (!NEED_LEADER.has(method) && minIndex > this.#index && minIndex > this.#position().index) {

@@ -9,6 +9,7 @@ import type { ShardsSetup } from "../ports.ts";
 import { BACKGROUND_MS, codeOf, Deadline, Signal, sleep, TICK_MS, tolerate } from "../tasks.ts";
 import {
   type Handlers,
+  isChange,
   type Method,
   NEED_LEADER,
   RETRY,
@@ -268,7 +269,7 @@ export class ShardClient {
   }
 
   #toError(method: Method, { code, message }: CallError): ReplicaError {
-    const isUnknown = method === "propose" && !RETRIED.has(code);
+    const isUnknown = isChange(method) && !RETRIED.has(code);
     const known = PASSED_ON.find((one) => one === code) ?? (isUnknown ? "OUTCOME_UNKNOWN" : null);
     return known === null
       ? this.unavailable(message)

@@ -27,6 +27,7 @@ import {
   type Route,
   route,
 } from "../route.ts";
+import { shardRoute } from "../shard-route.ts";
 
 const ownParameters = { own: Type.Boolean({ description: "Reports only the responding node" }) };
 type OwnCall = Call<QueryOf<typeof ownParameters>>;
@@ -107,7 +108,7 @@ async function respondToDrainMember(call: DrainCall): Promise<Response> {
 
 /** The routes of `/v1/cluster`. */
 export const clusterRoutes: readonly Route[] = [
-  route({
+  shardRoute({
     method: "GET",
     url: "/v1/cluster",
     access: "admin",
@@ -143,7 +144,7 @@ export const clusterRoutes: readonly Route[] = [
     handler: async ({ caller, service, body }) =>
       respondToIdentity(await service.cluster.join(caller, body)),
   }),
-  route({
+  shardRoute({
     method: "GET",
     url: "/v1/cluster/members",
     access: "admin",
@@ -157,7 +158,7 @@ export const clusterRoutes: readonly Route[] = [
       return jsonResponse({ members });
     },
   }),
-  route({
+  shardRoute({
     method: "POST",
     url: "/v1/cluster/members",
     access: "admin",
@@ -170,7 +171,7 @@ export const clusterRoutes: readonly Route[] = [
     handler: async ({ caller, service, body }) =>
       jsonResponse(await service.cluster.add(caller, body), 201),
   }),
-  route({
+  shardRoute({
     method: "POST",
     url: "/v1/cluster/members/:id/promote",
     access: "admin",
@@ -182,7 +183,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToChange("promote"),
   }),
-  route({
+  shardRoute({
     method: "POST",
     url: "/v1/cluster/members/:id/demote",
     access: "admin",
@@ -194,7 +195,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToChange("demote"),
   }),
-  route({
+  shardRoute({
     method: "DELETE",
     url: "/v1/cluster/members/:id",
     access: "admin",
@@ -206,7 +207,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToChange("remove"),
   }),
-  route({
+  shardRoute({
     method: "PATCH",
     url: "/v1/cluster/members/:id",
     access: "admin",
@@ -222,7 +223,7 @@ export const clusterRoutes: readonly Route[] = [
         index: await call.service.cluster.move(call.caller, memberOf(call), call.body),
       }),
   }),
-  route({
+  shardRoute({
     method: "POST",
     url: "/v1/cluster/leader",
     access: "admin",
@@ -247,7 +248,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToDrain,
   }),
-  route({
+  shardRoute({
     method: "POST",
     url: "/v1/cluster/members/:id/drain",
     access: "admin",
@@ -260,7 +261,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToDrainMember,
   }),
-  route({
+  shardRoute({
     method: "GET",
     url: "/v1/cluster/watches",
     access: "admin",
@@ -272,7 +273,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToWatches,
   }),
-  route({
+  shardRoute({
     method: "GET",
     url: "/v1/cluster/security",
     access: "admin",
@@ -284,7 +285,7 @@ export const clusterRoutes: readonly Route[] = [
     },
     handler: respondToSecurity,
   }),
-  route({
+  shardRoute({
     method: "GET",
     url: "/v1/cluster/history",
     access: "admin",

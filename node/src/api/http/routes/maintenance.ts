@@ -22,6 +22,7 @@ import {
   type Route,
   route,
 } from "../route.ts";
+import { shardRoute } from "../shard-route.ts";
 
 /**
  * Writes all parts with back-pressure; closes the backup whatever happens.
@@ -92,7 +93,7 @@ export const maintenanceRoutes: readonly Route[] = [
     },
     handler: respondToCompact,
   }),
-  route({
+  shardRoute({
     method: "GET",
     url: "/v1/status",
     access: "admin",

@@ -1,10 +1,12 @@
 /** Shards: their status, their configuration, and moves between them. */
 import {
+  keyLocationSchema,
   moveRequestSchema,
   shardingRequestSchema,
   shardsResponseSchema,
 } from "@kvcluster/protocol";
-import { jsonResponse, type Route, route } from "../route.ts";
+import { ApiError } from "../../../service/index.ts";
+import { binary, jsonResponse, type Route, route } from "../route.ts";
 
 const response = { 200: shardsResponseSchema };
 
@@ -16,6 +18,21 @@ export const shardRoutes: readonly Route[] = [
     mutates: false,
     schema: { summary: "List the shards, their ranges and the running move", response },
     handler: async ({ caller, service }) => jsonResponse(await service.sharding.status(caller)),
+  }),
+  route({
+    method: "GET",
+    url: "/v1/shards/locate",
+    access: "admin",
+    mutates: false,
+    schema: {
+      summary: "Get the partition and the shard of a key",
+      querystring: { key: binary("Required. It needn't exist") },
+      response: { 200: keyLocationSchema },
+    },
+    handler: async ({ caller, service, query: { key } }) => {
+      if (!key?.length) throw new ApiError("INVALID_KEY", "the parameter key is missing or empty");
+      return jsonResponse(await service.sharding.locate(caller, key));
+    },
   }),
   route({
     method: "PUT",

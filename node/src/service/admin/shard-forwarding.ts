@@ -1,0 +1,135 @@
+/**
+ * Forwards an administrator's request about a shard's members to that shard. Behind a load
+ * balancer, a client can't choose the node that it reaches. As with member queries, the request
+ * travels between the peer ports, and the administrator's token never leaves this node.
+ */
+import { isErrorCode } from "@kvcluster/protocol";
+import {
+  ByteReader,
+  ByteWriter,
+  bytes,
+  type Format,
+  flag,
+  or,
+  struct,
+  text,
+  u64,
+  union,
+} from "../../codec/index.ts";
+import { ApiError, toApiError } from "../api-error.ts";
+import type { Caller, Gate, ShardAccess } from "../gate.ts";
+
+export interface ShardRequest {
+  readonly shard: number;
+  readonly mutates: boolean;
+  /** In the format of the API that has called `serve`. */
+  readonly body: Uint8Array;
+}
+
+export interface ShardResponse {
+  readonly status: number;
+  readonly body: Uint8Array;
+}
+
+interface Forwarded extends Pick<ShardRequest, "body"> {
+  readonly subject: string;
+  readonly issuer: string;
+  readonly remoteAddress: string | undefined;
+}
+
+type Outcome =
+  | ({ readonly type: "responded" } & ShardResponse)
+  | {
+      readonly type: "rejected";
+      readonly code: string;
+      readonly message: string;
+      readonly reason: string | undefined;
+      readonly isUnknown: boolean;
+    };
+
+const forwardedFormat = struct<Forwarded>({
+  subject: text,
+  issuer: text,
+  remoteAddress: or(text, undefined),
+  body: bytes,
+});
+const outcomeFormat = union<Outcome>({
+  responded: { status: u64, body: bytes },
+  rejected: { code: text, message: text, reason: or(text, undefined), isUnknown: flag },
+});
+
+function encode<T>(format: Format<T>, value: T): Uint8Array {
+  const writer = new ByteWriter();
+  format.write(writer, value);
+  return writer.finish();
+}
+
+function toRejection(error: unknown): Outcome {
+  const { code, message, extras } = toApiError(error, true);
+  // The shard's server logs it.
+  if (code === "INTERNAL") throw error;
+  const isUnknown = extras.outcome === "unknown";
+  return { type: "rejected", code, message, reason: extras.reason, isUnknown };
+}
+
+export class ShardForwarding {
+  readonly #gate: Gate;
+  readonly #shards: ShardAccess | undefined;
+  readonly #ownShard: number;
+
+  /** @param ownShard the setting `sharding.shard`. Without it, the store is its own shard 0. */
+  constructor(gate: Gate, shards: ShardAccess | undefined, ownShard: number) {
+    this.#gate = gate;
+    this.#shards = shards;
+    this.#ownShard = Math.max(0, ownShard);
+  }
+
+  /** Sets the function that executes the requests of other nodes. It must not forward them. */
+  serve(respond: (caller: Caller, body: Uint8Array) => Promise<ShardResponse>): void {
+    this.#shards?.serveAdmin?.(async (request, deadlineMs) => {
+      const { body, remoteAddress, ...identity } = forwardedFormat.read(new ByteReader(request));
+      const caller = { identity, deadlineMs, peer: { remoteAddress } };
+      this.#gate.admitForwarded(caller);
+      try {
+        return encode(outcomeFormat, { ...(await respond(caller, body)), type: "responded" });
+      } catch (error) {
+        return encode(outcomeFormat, toRejection(error));
+      }
+    });
+  }
+
+  /**
+   * Sends a request to the shard's leader, which alone knows the health of the members. Without a
+   * leader, a read goes to another member.
+   *
+   * @returns null if this node should execute the request itself
+   * @throws FORBIDDEN, SHARDING_INVALID, SHARD_UNAVAILABLE, OUTCOME_UNKNOWN, or the shard's error
+   */
+  async forward(caller: Caller, request: ShardRequest): Promise<ShardResponse | null> {
+    const { shard, mutates, body } = request;
+    const { name } = this.#gate.nodeForAdmin(caller);
+    const ownLeader = this.#shards?.current()?.topology.own.leader ?? name;
+    if (shard === this.#ownShard && (mutates || ownLeader === name || !this.#gate.isSharded)) {
+      return null;
+    }
+    const topology = this.#gate.shardsForAdmin(caller)?.topology;
+    const target = shard === 0 ? topology?.home : topology?.shards[shard];
+    if (topology === undefined || target === undefined) {
+      throw new ApiError("SHARDING_INVALID", `there is no shard ${shard}`);
+    }
+    const { subject = "", issuer = "" } = caller.identity ?? {};
+    const forwarded = { subject, issuer, remoteAddress: caller.peer?.remoteAddress, body };
+    const response = await target.callLeader(
+      mutates ? "adminChange" : "adminRead",
+      encode(forwardedFormat, forwarded),
+      topology.deadline(caller.deadlineMs),
+    );
+    const outcome = outcomeFormat.read(new ByteReader(response));
+    if (outcome.type === "responded") return outcome;
+    const { code, message, reason, isUnknown } = outcome;
+    throw new ApiError(isErrorCode(code) ? code : "INTERNAL", `shard ${shard}: ${message}`, {
+      ...(reason === undefined ? {} : { reason }),
+      ...(isUnknown && mutates ? { outcome: "unknown" } : {}),
+    });
+  }
+}
