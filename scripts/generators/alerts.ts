@@ -27,7 +27,9 @@ function example(): KVCluster {
 }
 
 function withoutTemplates(text: string): string {
-  return text.replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, "`$1`");
+  return text
+    .replaceAll(/\{\{ with .*?\{\{ end \}\}/g, "")
+    .replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, "`$1`");
 }
 
 function row({ name, severity, after, summary }: Alert): string {

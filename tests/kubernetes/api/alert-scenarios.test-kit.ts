@@ -170,7 +170,69 @@ const withoutStats = Object.fromEntries(
     .map((series) => [series, null]),
 );
 
+/** Adds a further shard, whose three nodes all have these values. */
+function otherShard(metric: string, values: string, more = {}): Record<string, string> {
+  return Object.fromEntries(
+    pods.map((pod) => [of(metric, `s1-${pod}`, { shard: "1", ...more }), values]),
+  );
+}
+
+function moving(startSeconds: number, copiedBytes: string): Record<string, string> {
+  return {
+    [of("kvcluster_shard_move_age_seconds", "store-0")]: growing(60, startSeconds),
+    [of("kvcluster_shard_move_copied_bytes", "store-0")]: copiedBytes,
+  };
+}
+
+const shardScenarios: readonly Scenario[] = [
+  {
+    alert: "KVClusterShardUnavailable",
+    ill: {
+      [of("kvcluster_shard_available", "store-0", { target: "1" })]: steady(1),
+      [of("kvcluster_shard_available", "store-1", { target: "1" })]: "1x5 0x54",
+      [of("kvcluster_shard_available", "cut-off", { target: "2" })]: steady(0),
+      [of("kvcluster_ready", "cut-off")]: steady(0),
+    },
+    quietAt: 6,
+    firesAt: 8,
+  },
+  { alert: "KVClusterMoveStuck", ill: moving(0, "0+9x20 180x39"), quietAt: 38, firesAt: 42 },
+  { alert: "KVClusterMoveStuck", ill: moving(350 * 60, growing(9)), quietAt: 14, firesAt: 17 },
+  {
+    alert: "KVClusterPartitionHotspot",
+    ill: { [of("kvcluster_shard_hotspots", "store-0", { target: "1", kind: "hot" })]: steady(1) },
+    quietAt: 29,
+    firesAt: 32,
+  },
+  // A healthy shard must not hide the problems of another one.
+  {
+    alert: "KVClusterNoLeader",
+    ill: otherShard("kvcluster_has_leader", steady(0)),
+    quietAt: 0,
+    firesAt: 3,
+  },
+  {
+    alert: "KVClusterQuorumAtRisk",
+    ill: {
+      ...otherShard("kvcluster_members", steady(3), { role: "voter" }),
+      ...otherShard("kvcluster_ready", "1x9 0x50"),
+    },
+    quietAt: 14,
+    firesAt: 17,
+  },
+  {
+    alert: "KVClusterWritesFailing",
+    ill: {
+      ...otherShard("kvcluster_proposals_accepted_total", growing(1)),
+      ...otherShard("kvcluster_proposals_failed_total", growing(1)),
+    },
+    quietAt: 10,
+    firesAt: 13,
+  },
+];
+
 export const scenarios: readonly Scenario[] = [
+  ...shardScenarios,
   {
     alert: "KVClusterAbsent",
     ill: { ...withoutStats, ...everyPod("up", steady(0)) },

@@ -1,18 +1,21 @@
-/** The alerts of one KVCluster: on consensus, storage, keys and the audit log. */
+/** The alerts of one KVCluster: on consensus, storage, keys, the audit log and shards. */
 import type { KVCluster } from "../../api/types.ts";
 import type { Alert } from "./alert.ts";
 import { type Series, seriesOf, titleOf } from "./series.ts";
 
+/** Each shard has its own leader and quorum. An unsharded store's series lack the label. */
+const SHARD = "{{ with $labels.shard }} (shard {{ . }}){{ end }}";
+
 /** Voters that serve; zero, not absent, when there is none. */
 function servingVoters(of: Series): string {
   return (
-    `(count((${of("kvcluster_ready")} == 1) unless on (pod) ` +
-    `(${of("kvcluster_role", 'role="learner"')} == 1)) or vector(0))`
+    `(count by (shard) ((${of("kvcluster_ready")} == 1) unless on (pod) ` +
+    `(${of("kvcluster_role", 'role="learner"')} == 1)) or 0 * ${voters(of)})`
   );
 }
 
 function voters(of: Series): string {
-  return `max(${of("kvcluster_members", 'role="voter"')})`;
+  return `max by (shard) (${of("kvcluster_members", 'role="voter"')})`;
 }
 
 /** Only for a cluster with a ServiceMonitor of ours: without metrics, it would fire forever. */
@@ -35,17 +38,17 @@ function leaderAlerts(cluster: KVCluster): Alert[] {
     {
       name: "KVClusterNoLeader",
       severity: "critical",
-      expression: `max(${of("kvcluster_has_leader")}) == 0`,
+      expression: `max by (shard) (${of("kvcluster_has_leader")}) == 0`,
       after: "1m",
-      summary: `${title} has no leader. Writes and linearizable reads fail.`,
+      summary: `${title}${SHARD} has no leader. Writes and linearizable reads fail.`,
       description: "No node knows a leader. Usually, a majority of the voters is down.",
     },
     {
       name: "KVClusterElectionStorm",
       severity: "warning",
-      expression: `max(increase(${of("kvcluster_leader_changes_total")}[15m])) >= 4`,
+      expression: `max by (shard) (increase(${of("kvcluster_leader_changes_total")}[15m])) >= 4`,
       after: "0s",
-      summary: `${title} has frequent leader changes.`,
+      summary: `${title}${SHARD} has frequent leader changes.`,
       description:
         "A node saw about {{ $value | humanize }} leader changes in 15 minutes. Each one delays " +
         "writes. A rolling update causes only one.",
@@ -62,7 +65,7 @@ function quorumAlert(cluster: KVCluster): Alert {
     severity: "critical",
     expression: `(${few}) and (${none})`,
     after: "5m",
-    summary: `${titleOf(cluster)} can't tolerate another node failure.`,
+    summary: `${titleOf(cluster)}${SHARD} can't tolerate another node failure.`,
     description:
       "Only {{ $value | humanize }} voters are ready. If one more fails, the store has no " +
       "quorum.",
@@ -73,9 +76,10 @@ function quorumAlert(cluster: KVCluster): Alert {
 function memberAlerts(cluster: KVCluster): Alert[] {
   const of = seriesOf(cluster);
   const title = titleOf(cluster);
+  const undecided = of("kvcluster_corruption_checks_undecided_total");
   const lagMax = Math.max(1000, Math.floor(cluster.spec.raft.snapshotCatchupEntries / 2));
-  const active = `max by (peer) (${of("kvcluster_peer_active")})`;
-  const lag = `max by (peer) (${of("kvcluster_peer_lag_entries")})`;
+  const active = `max by (shard, peer) (${of("kvcluster_peer_active")})`;
+  const lag = `max by (shard, peer) (${of("kvcluster_peer_lag_entries")})`;
   return [
     {
       name: "KVClusterMemberUnreachable",
@@ -88,7 +92,7 @@ function memberAlerts(cluster: KVCluster): Alert[] {
     {
       name: "KVClusterMemberLagging",
       severity: "warning",
-      expression: `(${lag} > ${lagMax}) and on (peer) (${active} == 1)`,
+      expression: `(${lag} > ${lagMax}) and on (shard, peer) (${active} == 1)`,
       after: "10m",
       summary: `{{ $labels.peer }} of ${title} is lagging behind the leader.`,
       description:
@@ -106,9 +110,11 @@ function memberAlerts(cluster: KVCluster): Alert[] {
     {
       name: "KVClusterCopiesDiffer",
       severity: "critical",
-      expression: `max(increase(${of("kvcluster_corruption_checks_undecided_total")}[15m])) > 0`,
+      expression: `max by (shard) (increase(${undecided}[15m])) > 0`,
       after: "0s",
-      summary: `The nodes of ${title} hold different data, and no majority shows which is right.`,
+      summary:
+        `The nodes of ${title}${SHARD} hold different data, and no majority shows which ` +
+        "is right.",
       description:
         "All nodes still serve, so clients can read different values. The leader's log lists " +
         "each node's hash.",
@@ -166,8 +172,8 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
   const title = titleOf(cluster);
   const routes = "/v1/(kv|batch).*|/etcdserverpb.KV/(Put|DeleteRange|Txn)";
   const writes = `method=~"PUT|DELETE|POST",route=~"${routes}"`;
-  const failed = `sum(rate(${of("kvcluster_proposals_failed_total")}[5m]))`;
-  const accepted = `sum(rate(${of("kvcluster_proposals_accepted_total")}[5m]))`;
+  const failed = `sum by (shard) (rate(${of("kvcluster_proposals_failed_total")}[5m]))`;
+  const accepted = `sum by (shard) (rate(${of("kvcluster_proposals_accepted_total")}[5m]))`;
   return [
     {
       name: "KVClusterSlowDisk",
@@ -192,7 +198,7 @@ function latencyAlerts(cluster: KVCluster): Alert[] {
       severity: "warning",
       expression: `${failed} / (${failed} + ${accepted}) > 0.05`,
       after: "10m",
-      summary: `Writes to ${title} are failing or timing out.`,
+      summary: `Writes to ${title}${SHARD} are failing or timing out.`,
       description: "{{ $value | humanizePercentage }} of client proposals failed.",
     },
   ];
@@ -279,6 +285,42 @@ export function auditAlerts(cluster: KVCluster): readonly Alert[] {
       after: "0s",
       summary: `The audit log of {{ $labels.pod }} of ${title} has gaps.`,
       description: "About {{ $value | humanize }} entries were dropped in the last 15 minutes.",
+    },
+  ];
+}
+
+export function shardAlerts(cluster: KVCluster): readonly Alert[] {
+  const of = seriesOf(cluster);
+  const title = titleOf(cluster);
+  // A node that is cut off sees every shard as down, but it gets no requests.
+  const available = `${of("kvcluster_shard_available")} and on (pod) ${of("kvcluster_ready")} == 1`;
+  const age = `max(${of("kvcluster_shard_move_age_seconds")})`;
+  const changes = `max(changes(${of("kvcluster_shard_move_copied_bytes")}[15m]))`;
+  return [
+    {
+      name: "KVClusterShardUnavailable",
+      severity: "critical",
+      expression: `min by (target) (${available}) == 0`,
+      after: "1m",
+      summary: `Shard {{ $labels.target }} of ${title} is unavailable.`,
+      description: "At least one ready node rejects requests for its keys with SHARD_UNAVAILABLE.",
+    },
+    {
+      name: "KVClusterMoveStuck",
+      severity: "warning",
+      // A move that never catches up with the writes keeps copying.
+      expression: `(${age} > 900 and ${changes} == 0) or ${age} > 6 * 3600`,
+      after: "5m",
+      summary: `A move between the shards of ${title} is stuck.`,
+      description: "It started {{ $value | humanizeDuration }} ago, and no other range can move.",
+    },
+    {
+      name: "KVClusterPartitionHotspot",
+      severity: "warning",
+      expression: `max by (target, kind) (${of("kvcluster_shard_hotspots")}) > 0`,
+      after: "30m",
+      summary: `A partition on shard {{ $labels.target }} of ${title} is too {{ $labels.kind }}.`,
+      description: "It keeps its shard out of balance, because a partition is never split.",
     },
   ];
 }

@@ -86,7 +86,11 @@ test("every alert has a severity, a summary, a description and a runbook, and it
   for (const { name, severity, summary, description, after } of alerts) {
     assert.match(name, /^KVCluster[A-Z][A-Za-z]+$/);
     assert.ok(["critical", "warning"].includes(severity));
-    assert.match(summary, /^\S.{10,100}\.$/, name);
+    assert.match(
+      summary.replace(/\{\{ with .*\{\{ end \}\}/, " (shard 1)"),
+      /^\S.{10,100}\.$/,
+      name,
+    );
     assert.match(description, /\.$/, name);
     assert.match(after, /^\d+[smh]$/);
   }

@@ -11,6 +11,7 @@ import {
   auditAlerts,
   consensusAlerts,
   keyAlerts,
+  shardAlerts,
   storageAlerts,
 } from "./cluster-alerts.ts";
 
@@ -21,6 +22,7 @@ export function clusterAlerts(cluster: KVCluster): Readonly<Record<string, reado
     "kvcluster-storage": storageAlerts(cluster),
     "kvcluster-keys": keyAlerts(cluster),
     "kvcluster-audit": auditAlerts(cluster),
+    "kvcluster-shards": shardAlerts(cluster),
   };
 }
 
