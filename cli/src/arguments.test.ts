@@ -18,7 +18,7 @@ import { createProgram } from "./program.ts";
 function namesOf(command: Command, path: string): string[] {
   return command.commands.flatMap((one) => {
     const name = `${path}${one.name()}`;
-    const isGroup = one.commands.length > 0 && name !== "members";
+    const isGroup = one.commands.length > 0 && name !== "members" && name !== "shards";
     return [...(isGroup ? [] : [name]), ...namesOf(one, `${name} `)];
   });
 }

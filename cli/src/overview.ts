@@ -34,6 +34,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     bench: "measure throughput and latency",
     members: "show, add and remove members",
     leader: "transfer the leadership",
+    shards: "show shards, and move keys",
     hash: "compare the data of the nodes",
     encryption: "manage encryption keys",
     snapshot: "save, verify and restore backups",

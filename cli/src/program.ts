@@ -16,6 +16,7 @@ import {
   addCheckCommand,
   addCopyEtcdCommand,
   addPeerCertsCommand,
+  addShardsCommands,
   addShellCommand,
   addUsersCommands,
 } from "./commands/lazy.ts";
@@ -116,6 +117,7 @@ export function addStoreCommands(program: Command, streams: CliStreams): void {
   addLockCommands(program, streams);
   addLeaseCommands(program, streams);
   addClusterCommands(program, streams);
+  addShardsCommands(program, streams);
   addCheckCommand(program, streams);
   addEncryptionCommands(program, streams);
   addTopCommand(program, streams);

@@ -7,6 +7,8 @@ import { UsageError } from "./exit-codes.ts";
 
 /** The global flags as the parser gives them. */
 export interface GlobalFlags {
+  /** Only the commands about members have it. */
+  readonly shard?: string;
   readonly context?: string;
   readonly endpoints?: string;
   /** Always rejected: every user of the machine can read the arguments of a process. */
@@ -225,6 +227,12 @@ export function parseCount(text: string, name: string): number {
   const count = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= 1) return count;
   throw new UsageError(`${name} must be a whole number of at least 1, got ${JSON.stringify(text)}`);
+}
+
+/** @throws UsageError */
+export function parseShard(text: string): number {
+  if (/^\d\d?$/.test(text)) return Number(text);
+  throw new UsageError(`expected the number of a shard, got ${JSON.stringify(text)}`);
 }
 
 /** `90s`, `15m`, or a number of milliseconds. @throws UsageError */

@@ -16,12 +16,13 @@ export const unusable: Readonly<Record<Kind, readonly string[]>> = {
   count: ["", "0", "-1", "1.5", "x", "99999999999999999999", NOT_UTF8],
   member: ["", "..", "a/b", NOT_UTF8],
   name: ["", NOT_UTF8],
+  shard: ["", "x", "-1", "1.5", "100"],
   verb: ["", "Put", "remove"],
   lease: ["", "x", "-1", "1.5", "123456789012345678901", NOT_UTF8],
   ttl: ["", "0", "999", "x", "99999999999999999999", NOT_UTF8],
 };
 
-type Kind = "key" | "value" | "count" | "member" | "name" | "verb" | "lease" | "ttl";
+type Kind = "key" | "value" | "count" | "member" | "name" | "verb" | "lease" | "ttl" | "shard";
 
 function slot(kind: Kind, usable: string): Slot<Kind> {
   return new Slot(kind, usable);
@@ -32,6 +33,7 @@ const value = slot("value", "v");
 const count = slot("count", "3");
 const lease = slot("lease", "7");
 const member = slot("member", "node-1");
+const shard = slot("shard", "0");
 const directory = makeDirectory();
 const file = slot("name", join(directory, "backup"));
 
@@ -100,13 +102,17 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   ],
   "can-i": [[slot("name", "read"), key]],
   top: [["--interval", slot("name", "1s"), "--count", count]],
-  members: [[]],
+  shards: [[]],
+  "shards which": [[key]],
+  "shards move": [[key, shard]],
+  "shards cancel": [[]],
+  members: [[], ["--shard", shard]],
   "members list": [[]],
   "members add": [[slot("name", "node-4"), slot("name", "h:1"), slot("name", "http://h:2")]],
-  "members remove": [[member]],
+  "members remove": [[member], [member, "--shard", shard]],
   "members promote": [[member]],
   "members demote": [[member]],
-  "leader transfer": [[], [member]],
+  "leader transfer": [[], [member], ["--shard", shard]],
   hash: [[]],
   "snapshot save": [[file]],
 };

@@ -2,12 +2,13 @@
  * `kv check`: queries all members, applies the health rules that the console also uses, and reports
  * what it couldn't check.
  */
-import type { KVStoreClient } from "@kvcluster/client";
+import type { KVStoreClient, ShardOptions } from "@kvcluster/client";
 import {
   type Finding,
   findAccessProblems,
   findClusterProblems,
   findSecurityProblems,
+  findShardProblems,
   operatedBy,
   type Severity,
   sortFindings,
@@ -88,25 +89,38 @@ async function queryMember(session: Session, member: ClusterMember): Promise<End
   }
 }
 
-/** Gets the status of every endpoint, and then of the members that weren't among them. */
-export async function queryAll(session: Session): Promise<readonly EndpointReport[]> {
+async function queryEndpoints(session: Session): Promise<readonly EndpointReport[]> {
   const outcomes = await atEach(session, fetchStatus);
   throwWhenAllFailed(outcomes);
-  const given = outcomes.map(({ endpoint, result }) =>
+  return outcomes.map(({ endpoint, result }) =>
     result.status === "fulfilled"
       ? { endpoint, response: result.value, error: "" }
       : { endpoint, response: null, error: messageOf(result.reason) },
   );
+}
+
+async function withOtherMembers(
+  session: Session,
+  given: readonly EndpointReport[],
+): Promise<readonly EndpointReport[]> {
   const others = missingMembers(given).map((member) => queryMember(session, member));
   return [...given, ...(await Promise.all(others))];
 }
 
-async function queryDetails({ admin }: KVStoreClient): Promise<Omit<Observations, "reports">> {
+/** Gets the status of every endpoint, and then of the members that weren't among them. */
+export async function queryAll(session: Session): Promise<readonly EndpointReport[]> {
+  return await withOtherMembers(session, await queryEndpoints(session));
+}
+
+async function queryDetails(
+  { admin }: KVStoreClient,
+  at: ShardOptions = {},
+): Promise<Omit<Observations, "reports">> {
   // One at a time: a node limits how many requests to the other members run at once.
   return {
     rules: await admin.accessRules(),
-    history: await admin.history({ everyMs: SAMPLE_MS, sinceMs: Date.now() - HISTORY_MS }),
-    security: await admin.security(),
+    history: await admin.history({ ...at, everyMs: SAMPLE_MS, sinceMs: Date.now() - HISTORY_MS }),
+    security: await admin.security(at),
   };
 }
 
@@ -177,6 +191,57 @@ export function diagnose(observed: Observations): readonly Finding[] {
   ]);
 }
 
+async function checkCluster(
+  session: Session,
+  given: readonly EndpointReport[],
+): Promise<readonly Finding[]> {
+  const reports = await withOtherMembers(session, given);
+  return diagnose({ reports, ...(await session.withClient(queryDetails)) });
+}
+
+/** Each shard is a cluster of its own, so the rules see only its members. */
+async function checkShard(
+  session: Session,
+  given: readonly EndpointReport[],
+  shard: number,
+): Promise<readonly Finding[]> {
+  try {
+    const response = await session.withClient((client) => fetchStatus(client, { shard }));
+    const reports = await withOtherMembers(session, [
+      { endpoint: `shard ${shard}`, response, error: "" },
+      ...given.filter((report) => report.response?.cluster.shard === shard),
+    ]);
+    const details = await session.withClient((client) => queryDetails(client, { shard }));
+    return diagnose({ reports, ...details });
+  } catch (error) {
+    const message = "Its members couldn't be checked";
+    return [{ severity: "unknown", message, impact: messageOf(error), remedy: "Run kv shards." }];
+  }
+}
+
+async function checkShards(
+  session: Session,
+  given: readonly EndpointReport[],
+): Promise<readonly Finding[]> {
+  const status = await session.withClient(({ admin }) => admin.shards());
+  const shared = findAccessProblems(await session.withClient(({ admin }) => admin.accessRules()));
+  const numbers = status.shards.filter(({ available }) => available).map(({ number }) => number);
+  const checks = numbers.map(async (shard) =>
+    (await checkShard(session, given, shard))
+      .filter(({ message }) => !shared.some((one) => one.message === message))
+      .map((finding) => ({ ...finding, message: `Shard ${shard}: ${finding.message}` })),
+  );
+  const own = (await Promise.all(checks)).flat();
+  if (!session.wantsDocuments)
+    await session.printLine(`Checked shards: ${numbers.join(", ") || "none"}`);
+  return sortFindings([
+    ...findShardProblems(status),
+    ...findUnreachableEndpoints(given),
+    ...own,
+    ...shared,
+  ]);
+}
+
 async function printFinding(session: Session, finding: Finding): Promise<void> {
   const { severity, message, impact, remedy, command, runbook } = finding;
   await session.printLine(`${session.paint(styles[severity], severity)}: ${message}`);
@@ -186,8 +251,9 @@ async function printFinding(session: Session, finding: Finding): Promise<void> {
 }
 
 export async function check(session: Session): Promise<void> {
-  const reports = await queryAll(session);
-  const findings = diagnose({ reports, ...(await session.withClient(queryDetails)) });
+  const given = await queryEndpoints(session);
+  const isSharded = responsesOf(given).some(({ cluster }) => cluster.shard !== undefined);
+  const findings = await (isSharded ? checkShards : checkCluster)(session, given);
   if (session.wantsDocuments) await session.printDocument(findings);
   else for (const finding of findings) await printFinding(session, finding);
   const countOf = (...severities: readonly Severity[]): number =>

@@ -1,12 +1,14 @@
 /** `kv status members leader hash`: the cluster and its operation. */
 
-import type { KVStoreClient } from "@kvcluster/client";
+import type { KVStoreClient, MemberRef, ShardOptions } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
 import type { ClusterStatus, NodeStatus, PendingChange } from "@kvcluster/protocol";
 import type { Command } from "commander";
+import { UsageError } from "../exit-codes.ts";
 import { actionOf, createClient, type Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
+import { atEachShard, givenShard, isSharded, SHARD_OPTION, shardOf } from "./shard-choice.ts";
 
 /** Runs a task against each endpoint on its own; a failure is a result too. */
 export async function atEach<T>(
@@ -51,8 +53,20 @@ export interface EndpointStatus {
   readonly node: NodeStatus;
 }
 
-export async function fetchStatus(client: KVStoreClient): Promise<EndpointStatus> {
-  return { cluster: await client.cluster(), node: await client.status() };
+/** Both parts describe the same shard, also behind a balancer. */
+export async function fetchStatus(
+  client: KVStoreClient,
+  options: ShardOptions = {},
+): Promise<EndpointStatus> {
+  const cluster = await client.cluster(options);
+  const node = await client.status(options);
+  const { shard } = cluster;
+  if (shard === undefined || shard === node.shard) return { cluster, node };
+  return { cluster, node: await client.status({ shard }) };
+}
+
+function valuesOf<T>(outcomes: readonly { result: PromiseSettledResult<T> }[]): readonly T[] {
+  return outcomes.flatMap(({ result }) => (result.status === "fulfilled" ? [result.value] : []));
 }
 
 interface StatusFlags {
@@ -66,9 +80,9 @@ async function status(
 ): Promise<void> {
   const outcomes = await atEach(session, fetchStatus);
   throwWhenAllFailed(outcomes);
-  const responded = outcomes.flatMap(({ result }) =>
-    result.status === "fulfilled" ? [result.value] : [],
-  );
+  const responded = valuesOf(outcomes);
+  const hasShards = responded.some(({ cluster }) => cluster.shard !== undefined);
+  const shards = hasShards ? await atEachShard(session, fetchStatus) : [];
   if (session.wantsDocuments) {
     const documents = outcomes.map(({ endpoint, result }) =>
       result.status === "fulfilled"
@@ -82,19 +96,25 @@ async function status(
         ? [endpoint, ...statsOf(result.value)]
         : [endpoint, "-", messageOf(result.reason)],
     );
-    await session.printTable([statusHead, ...rows]);
-    await printResponses(session, responded, flags);
+    await session.printTable([hasShards ? [...statusHead, "SHARD"] : statusHead, ...rows]);
+    for (const { result } of shards) {
+      if (result.status === "fulfilled") await printCluster(session, [result.value]);
+      else await session.printLine(`\n${messageOf(result.reason)}`);
+    }
+    if (!hasShards) await printCluster(session, responded);
+    await printNodes(session, responded, flags);
   }
-  throwWhenAnyFailed(outcomes);
-  if (responded.some(({ cluster }) => cluster.leader !== null)) return;
-  throw new KVClientError("NO_LEADER", { message: "the cluster has no leader", retryable: true });
+  throwWhenAnyFailed([...outcomes, ...shards]);
+  if (!hasShards) assertLeader("the cluster", responded);
+  for (const one of valuesOf(shards)) assertLeader(`shard ${one.cluster.shard}`, [one]);
 }
 
-async function printResponses(
-  session: Session,
-  responded: readonly EndpointStatus[],
-  flags: StatusFlags,
-): Promise<void> {
+function assertLeader(what: string, responded: readonly EndpointStatus[]): void {
+  if (responded.some(({ cluster }) => cluster.leader !== null)) return;
+  throw new KVClientError("NO_LEADER", { message: `${what} has no leader`, retryable: true });
+}
+
+async function printCluster(session: Session, responded: readonly EndpointStatus[]): Promise<void> {
   // The leader knows who is healthy and how far each member is.
   const best = responded.find(({ cluster }) => cluster.node.role === "leader") ?? responded[0];
   if (best !== undefined) {
@@ -102,6 +122,13 @@ async function printResponses(
     await printMembers(session, best.cluster);
     for (const change of best.node.pendingChanges) await printPending(session, change);
   }
+}
+
+async function printNodes(
+  session: Session,
+  responded: readonly EndpointStatus[],
+  flags: StatusFlags,
+): Promise<void> {
   await printAddon(session, responded);
   await printExpiry(session, responded);
   if (flags.config === true) for (const { node } of responded) await printConfig(session, node);
@@ -141,7 +168,8 @@ function statsOf({ cluster, node }: EndpointStatus): string[] {
   const { name, revision, keys, stateBytes, version } = node;
   const member = cluster.members.find((one) => one.name === name);
   const role = name === cluster.leader?.name ? "leader" : (member?.role ?? "-");
-  return [name, role, ...[revision, keys, stateBytes].map(String), version];
+  const shard = cluster.shard === undefined ? [] : [String(cluster.shard)];
+  return [name, role, ...[revision, keys, stateBytes].map(String), version, ...shard];
 }
 
 /** The effective configuration; the node masks what is secret. */
@@ -156,8 +184,9 @@ async function printConfig(session: Session, node: NodeStatus): Promise<void> {
 
 async function printMembers(session: Session, cluster: ClusterStatus): Promise<void> {
   const leader = cluster.leader?.name ?? "none";
+  const shard = cluster.shard === undefined ? "" : `shard ${cluster.shard}, `;
   await session.printLine(
-    `cluster ${cluster.clusterId}, leader ${leader}, term ${cluster.node.term}`,
+    `${shard}cluster ${cluster.clusterId}, leader ${leader}, term ${cluster.node.term}`,
   );
   const rows = cluster.members.map((member) => [
     String(member.id),
@@ -173,9 +202,21 @@ async function printMembers(session: Session, cluster: ClusterStatus): Promise<v
 }
 
 async function members(session: Session): Promise<void> {
-  const cluster = await session.withClient((client) => client.cluster());
-  if (session.wantsDocuments) await session.printDocument(cluster.members);
-  else await printMembers(session, cluster);
+  const given = givenShard(session);
+  const first = await session.withClient((client) => client.cluster(given ?? {}));
+  const isComplete = given !== null || first.shard === undefined;
+  const shards = isComplete ? [] : await atEachShard(session, (client, at) => client.cluster(at));
+  const clusters = isComplete ? [first] : valuesOf(shards);
+  if (session.wantsDocuments) {
+    await session.printDocument(
+      clusters.flatMap(({ members, shard }) =>
+        shard === undefined ? members : members.map((member) => ({ ...member, shard })),
+      ),
+    );
+  } else {
+    for (const cluster of clusters) await printMembers(session, cluster);
+  }
+  throwWhenAnyFailed(shards);
 }
 
 /** Admits a blank node and lets it join. The node itself is asked first, at its client address. */
@@ -184,16 +225,39 @@ async function addMember(session: Session, words: readonly string[]): Promise<vo
   for (const [what, word] of Object.entries({ name, peerAddress, clientAddress })) {
     assertNamed(what, word);
   }
+  const given = givenShard(session);
   const newcomer = await createClient({ ...session.clientOptions, endpoints: clientAddress });
   try {
-    const { incarnation, featureVersionSupported } = await newcomer.status();
+    const { incarnation, featureVersionSupported, shard } = await newcomer.status();
     const body = { incarnation, featureVersionSupported, name, peerAddress, clientAddress };
-    const { index, ...join } = await session.withClient((client) => client.admin.addMember(body));
+    const { index, ...join } = await session.withClient(async (client) => {
+      // The node's own setting says which shard it's for.
+      if (
+        given === null ? shard === undefined && (await isSharded(client)) : given.shard !== shard
+      ) {
+        throw new UsageError(
+          `${name} needs the setting sharding.shard=${given?.shard ?? "NUMBER"}`,
+        );
+      }
+      return await client.admin.addMember(body, shard === undefined ? {} : { shard });
+    });
     await newcomer.admin.join(join);
-    await session.print({ index, ...join }, `${name} joined as member ${join.nodeId}, a learner`);
+    const text = `${name} joined as member ${join.nodeId}${inShard(shard)}, a learner`;
+    await session.print({ index, ...join }, text);
   } finally {
     await newcomer.close();
   }
+}
+
+function inShard(shard: number | undefined): string {
+  return shard === undefined ? "" : ` of shard ${shard}`;
+}
+
+async function parseMember(text: string): Promise<MemberRef> {
+  if (/^\d+$/.test(text)) return Number(text);
+  const { MEMBER_NAME_PATTERN } = await import("@kvcluster/protocol");
+  if (MEMBER_NAME_PATTERN.test(text)) return text;
+  throw new UsageError(`expected a member's ID or name, got ${JSON.stringify(text)}`);
 }
 
 type MemberChange = "removeMember" | "promote" | "demote";
@@ -203,15 +267,22 @@ async function changeMember(
   [ref = ""]: readonly string[],
   change: MemberChange,
 ): Promise<void> {
-  const member = /^\d+$/.test(ref) ? Number(ref) : ref;
-  const response = await session.withClient((client) => client.admin[change](member));
-  await session.print(response, `done at log index ${response.index}`);
+  const member = await parseMember(ref);
+  const response = await session.withClient(async (client) => {
+    const at = givenShard(session) ?? (await shardOf(client, member));
+    return { ...(await client.admin[change](member, at)), ...at };
+  });
+  await session.print(response, `done at log index ${response.index}${inShard(response.shard)}`);
 }
 
 async function transferLeader(session: Session, [target]: readonly string[]): Promise<void> {
-  const ref = target === undefined ? null : /^\d+$/.test(target) ? Number(target) : target;
-  const response = await session.withClient((client) => client.admin.transferLeader(ref));
-  await session.print(response, `the leader is ${response.leader?.name ?? "not known yet"}`);
+  const ref = target === undefined ? null : await parseMember(target);
+  const response = await session.withClient(async (client) => {
+    const at = givenShard(session) ?? (await shardOf(client, ref));
+    return { ...(await client.admin.transferLeader(ref, at)), ...at };
+  });
+  const leader = response.leader?.name ?? "not known yet";
+  await session.print(response, `the leader${inShard(response.shard)} is ${leader}`);
 }
 
 async function hash(session: Session): Promise<void> {
@@ -246,8 +317,13 @@ function addMemberCommands(program: Command, streams: CliStreams): void {
   const group = program
     .command("members")
     .description("list, add and remove members")
+    .option(...SHARD_OPTION)
     .action(actionOf(streams, members));
-  group.command("list").description("show the members").action(actionOf(streams, members));
+  group
+    .command("list")
+    .description("show the members")
+    .option(...SHARD_OPTION)
+    .action(actionOf(streams, members));
   group
     .command("add <name> <peer-address> <client-address>")
     .description("add an empty node as a learner; it becomes a voter once it has caught up")
@@ -261,6 +337,7 @@ function addMemberCommands(program: Command, streams: CliStreams): void {
     group
       .command(`${name} <id-or-name>`)
       .description(description)
+      .option(...SHARD_OPTION)
       .action(actionOf(streams, (session, words) => changeMember(session, words, change)));
   }
 }
@@ -277,6 +354,7 @@ export function addClusterCommands(program: Command, streams: CliStreams): void 
     .description("manage the leadership")
     .command("transfer [id-or-name]")
     .description("transfer leadership to a voter, or to the most advanced one")
+    .option(...SHARD_OPTION)
     .action(actionOf(streams, transferLeader));
   program
     .command("hash")

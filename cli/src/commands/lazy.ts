@@ -147,3 +147,28 @@ export function addShellCommand(program: Command, streams: CliStreams, parts: Sh
     )
     .action(actionOf(streams, shell));
 }
+
+export function addShardsCommands(program: Command, streams: CliStreams): void {
+  const run = (task: keyof typeof import("./shards.ts")): ReturnType<typeof actionOf> =>
+    actionOf(
+      streams,
+      lazily(async () => (await import("./shards.ts"))[task]),
+    );
+  const shards = program
+    .command("shards")
+    .description("show the shards, their ranges and the running move")
+    .action(run("list"));
+  shards
+    .command("which <key>")
+    .description("show the partition and the shard of a key")
+    .action(run("which"));
+  shards
+    .command("move <prefix> <shard>")
+    .description("move all keys with a prefix to a shard, and wait for it")
+    .addHelpText("after", "\nThe move continues after Ctrl-C or --timeout.")
+    .action(run("move"));
+  shards
+    .command("cancel")
+    .description("cancel the running move, unless its range has switched")
+    .action(run("cancel"));
+}

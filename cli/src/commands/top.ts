@@ -1,5 +1,6 @@
 /** `kv top`: shows the members and the write rate, and refreshes them until Ctrl-C. */
 
+import type { ShardOptions } from "@kvcluster/client";
 import { pause } from "@kvcluster/client/internal";
 import type { ClusterStatus, NodeStatus } from "@kvcluster/protocol";
 import type { Command } from "commander";
@@ -7,6 +8,7 @@ import { actionOf, type Session } from "../session.ts";
 import { parseCount, parseDuration } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 import { withStops } from "./lock.ts";
+import { givenShard, isSharded, SHARD_OPTION } from "./shard-choice.ts";
 
 export interface Sample {
   readonly atMs: number;
@@ -21,16 +23,18 @@ const CLEAR = "\u001b[H\u001b[J";
 /** Each write makes one revision. Pure. */
 export function rateOf(before: Sample | null, now: Sample): string {
   if (before === null || now.atMs <= before.atMs) return "-";
-  const revisions = now.cluster.node.revision - before.cluster.node.revision;
+  // A shard's revisions have gaps, so its log entries count instead.
+  const counter = now.cluster.shard === undefined ? "revision" : "commitIndex";
+  const writes = now.cluster.node[counter] - before.cluster.node[counter];
   // Behind a balancer, the next response may come from a node that is a moment behind.
-  return String(Math.max(0, Math.round((revisions * 1_000) / (now.atMs - before.atMs))));
+  return String(Math.max(0, Math.round((writes * 1_000) / (now.atMs - before.atMs))));
 }
 
-async function ask(session: Session): Promise<Sample> {
+async function ask(session: Session, at: ShardOptions): Promise<Sample> {
   return await session.withClient(async (client) => {
     const startedMs = performance.now();
-    const cluster = await client.cluster();
-    const node = await client.status();
+    const cluster = await client.cluster(at);
+    const node = await client.status(at);
     const atMs = performance.now();
     return { atMs, latencyMs: atMs - startedMs, cluster, node };
   });
@@ -40,16 +44,18 @@ async function print(session: Session, before: Sample | null, now: Sample): Prom
   const { cluster, node, latencyMs } = now;
   const writes = rateOf(before, now);
   const { keys, stateBytes } = node;
+  const { shard } = cluster;
   const { revision, commitIndex, term } = cluster.node;
   const leader = cluster.leader?.name ?? null;
   if (session.wantsDocuments) {
     const members = cluster.members.map(({ name, role, healthy }) => ({ name, role, healthy }));
     const writesPerSecond = writes === "-" ? null : Number(writes);
     const stats = { leader, term, revision, keys, stateBytes, writesPerSecond, members };
-    return await session.printDocument(stats);
+    return await session.printDocument(shard === undefined ? stats : { shard, ...stats });
   }
   if (session.isTerminal) await session.printText(CLEAR);
   await session.printFields([
+    ...(shard === undefined ? [] : [["shard", String(shard)]]),
     ["leader", leader ?? session.paint("red", "none"), "term", String(term)],
     ["writes/s", writes, "revision", String(revision)],
     ["keys", String(keys), "bytes", String(stateBytes)],
@@ -74,10 +80,11 @@ async function top(session: Session, _words: readonly string[], flags: TopFlags)
   const intervalMs = parseDuration(flags.interval, "--interval") * 1_000;
   const { count } = flags;
   const rounds = count === undefined ? Number.POSITIVE_INFINITY : parseCount(count, "--count");
+  const at = givenShard(session) ?? ((await session.withClient(isSharded)) ? { shard: 0 } : {});
   await withStops(async ({ isAsked: { signal } }) => {
     let before: Sample | null = null;
     for (let round = 1; !signal.aborted; round += 1) {
-      const now = await ask(session);
+      const now = await ask(session, at);
       await print(session, before, now);
       if (round >= rounds) return;
       before = now;
@@ -92,6 +99,7 @@ export function addTopCommand(program: Command, streams: CliStreams): void {
     .description("show the members and the write rate, until Ctrl-C")
     .option("--interval <time>", "time between updates: 2s, 1m", "2s")
     .option("--count <n>", "stop after n updates")
+    .option(...SHARD_OPTION)
     .addHelpText("after", "\nExample:\n  kv top --interval 10s")
     .action(actionOf(streams, top));
 }

@@ -24,8 +24,12 @@ function durationText(ms: number): string {
 }
 
 /** Pure. */
-export function describeProgress(verb: string, { keys, share, elapsedMs }: Amount): string {
-  const text = `${verb} ${keys} keys`;
+export function describeProgress(verb: string, amount: Amount): string {
+  return withBar(`${verb} ${amount.keys} keys`, amount);
+}
+
+/** Puts a bar before the text, and the remaining time after it. Pure. */
+export function withBar(text: string, { share, elapsedMs }: Omit<Amount, "keys">): string {
   if (share === null) return text;
   const full = Math.round(Math.min(1, share) * BAR_WIDTH);
   const bar = "█".repeat(full) + "░".repeat(BAR_WIDTH - full);
@@ -39,6 +43,16 @@ export function sizeOfInput({ stdin }: CliStreams): number | null {
   if (!("fd" in stdin) || typeof stdin.fd !== "number") return null;
   const stats = fstatSync(stdin.fd);
   return stats.isFile() ? stats.size : null;
+}
+
+/** Whether progress is one line that changes. */
+export function drawsProgress({ streams, wantsDocuments }: Session): boolean {
+  return streams.stderr.isTTY === true && !wantsDocuments;
+}
+
+/** Replaces that line. */
+export function drawProgress({ streams }: Session, text: string): Promise<void> {
+  return write(streams.stderr, `\r\u001b[K${text}`);
 }
 
 export class Progress {
@@ -58,7 +72,7 @@ export class Progress {
   }
 
   get isDrawn(): boolean {
-    return this.#session.streams.stderr.isTTY === true && !this.#session.wantsDocuments;
+    return drawsProgress(this.#session);
   }
 
   async add(keys: number, share: number | null): Promise<void> {
@@ -70,18 +84,14 @@ export class Progress {
     } else if (nowMs - this.#drawnMs >= REDRAW_MS) {
       this.#drawnMs = nowMs;
       const amount = { keys: this.#keys, share, elapsedMs: nowMs - this.#startedMs };
-      await this.#draw(describeProgress(this.#verb, amount));
+      await drawProgress(this.#session, describeProgress(this.#verb, amount));
     }
   }
 
   /** The total, which stays. */
   async end(): Promise<void> {
-    if (this.isDrawn) await this.#draw("");
+    if (this.isDrawn) await drawProgress(this.#session, "");
     await this.#report();
-  }
-
-  #draw(text: string): Promise<void> {
-    return write(this.#session.streams.stderr, `\r\u001b[K${text}`);
   }
 
   async #report(): Promise<void> {

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ShardsResponse } from "@kvcluster/client";
+import { type Behaviour, reject, startBackend } from "../../../client/testing/http/backend.ts";
+import { moveOf, rangeOf, shardsOf } from "../../../client/testing/shards.ts";
+import { type Given, kv, type Ran } from "../../testing/cli.ts";
+import { exitCodes } from "../exit-codes.ts";
+import { runCli } from "../program.ts";
+
+/** Runs `kv shards` against a node that gives these responses, and then repeats the last one. */
+async function shards(
+  args: readonly string[],
+  responses: readonly (ShardsResponse | Behaviour)[],
+  given: Given = {},
+): Promise<Ran> {
+  const node = await startBackend("a");
+  let count = 0;
+  node.behaviour = (request, response, body) => {
+    const next = responses[count] ?? responses.at(-1);
+    count += 1;
+    if (typeof next === "function") next(request, response, body);
+    else response.end(JSON.stringify(next));
+  };
+  return await kv(["shards", ...args], {
+    ...given,
+    env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "500" },
+  });
+}
+
+const MOVE = ["move", "b/", "1"];
+const COPYING = '"b/" to "b0", from shard 0 to 1 (manual): copying, 1.0 KiB of 4.0 KiB\n';
+const running = shardsOf({ requested: rangeOf("b/", "b0", 1), move: moveOf() });
+const arrived = shardsOf({ version: 9, ranges: [rangeOf("", "b/", 0), rangeOf("b/", null, 1)] });
+
+test("the list has units, marks a shard that is down, and escapes keys", async () => {
+  const hotspots = [{ shard: 0, kind: "hot", partition: { key: "a\u009b/" } }] as const;
+  const status = shardsOf({ ranges: arrived.ranges, move: moveOf(), hotspots }, 1);
+  const { out } = await shards([], [status]);
+  assert.match(out, /^0 +active +node-0 +1 +12 +3\.0 MiB +40 +1\.0 GiB\n1 +DOWN +- +1( +-){4}$/m);
+  assert.match(out, /^start to "b\/" +0 +12 +3\.0 MiB +40\n"b\/" to end +1( +-){3}$/m);
+  assert.ok(out.includes(`moving: ${COPYING}The partition "a\\u{9b}/" on shard 0 is too hot`), out);
+  assert.deepEqual(JSON.parse((await shards(["--json"], [status])).out), status);
+});
+
+test("a move prints each step once, and ignores a node that lags behind", async () => {
+  const { code, out, err } = await shards(MOVE, [running, shardsOf({ version: 3 }), arrived]);
+  assert.deepEqual([code, out, err], [0, '"b/" is on shard 1\n', COPYING]);
+});
+
+test("a move draws a bar on a terminal, and erases it", async () => {
+  const run: typeof runCli = (args, streams) =>
+    runCli(args, { ...streams, stderr: Object.assign(streams.stderr, { isTTY: true }) });
+  const { err } = await shards(MOVE, [running, arrived], { run });
+  assert.match(err, /█{5}░{15} 25 % {2}copying, 1\.0 KiB of 4\.0 KiB/);
+  assert.ok(err.endsWith("\r\u001b[K"));
+});
+
+test("a move outlasts a lost response and an outage", async () => {
+  const lost: Behaviour = (request) => request.socket.destroy();
+  const outage = Array.from({ length: 8 }, () => lost);
+  const { code, err } = await shards(MOVE, [lost, running, ...outage, arrived]);
+  assert.deepEqual([code, err], [0, `${COPYING}waiting for a node to respond\n`]);
+});
+
+test("a canceled move fails with its reason, also if a part has arrived", async () => {
+  const lastMove = moveOf({ phase: "canceled", cancelReason: "the disk is full" });
+  const ranges = [rangeOf("", "b/m", 1), rangeOf("b/m", null, 0)];
+  const { code, err } = await shards(MOVE, [running, shardsOf({ lastMove, ranges })]);
+  assert.deepEqual([code, err], [1, `${COPYING}kv: the move was canceled: the disk is full\n`]);
+});
+
+test("neither a late cancellation nor the old ranges of a lost shard fail a move", async () => {
+  const late = shardsOf({ move: moveOf({ phase: "switching" }) });
+  const { code, err } = await shards(MOVE, [running, late, shardsOf({}, 0), arrived]);
+  assert.equal(code, 0, err);
+  assert.match(err, /waiting for shard 0, which is unavailable/);
+});
+
+test("the wait ends at --timeout, and at a final error", async () => {
+  const late = await shards([...MOVE, "--timeout", "1s"], [running]);
+  assert.equal(late.code, exitCodes.outcomeUnknown, late.err);
+  const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });
+  assert.equal((await shards(MOVE, [running, forbidden])).code, exitCodes.notAllowed);
+});

@@ -1,0 +1,220 @@
+/** `kv shards`: shows where the keys are, and moves them. */
+import type {
+  KeyBounds,
+  KVStoreClient,
+  MoveRequest,
+  MoveStatus,
+  ShardsResponse,
+  ShardUsage,
+} from "@kvcluster/client";
+import {
+  copiedShare,
+  describeHotspot,
+  describeMove,
+  describePartition,
+  describePhase,
+  describeRange,
+  formatBytes,
+} from "@kvcluster/client/health";
+import { KVClientError, pause, UnknownOutcomeError } from "@kvcluster/client/internal";
+import { type JsonKey, prefixEnd } from "@kvcluster/protocol";
+import { drawProgress, drawsProgress, withBar } from "../output/progress.ts";
+import { cut } from "../output/table.ts";
+import type { Session } from "../session.ts";
+import { assertNamed, parseMs, parseShard } from "../settings.ts";
+
+const POLL_MS = 300;
+/** How long `move` keeps trying while no node responds. */
+const OUTAGE_MS_MAX = 120_000;
+const USAGE_HEAD = ["KEYS", "SIZE", "REQ/S"];
+const UNKNOWN_USAGE = ["-", "-", "-"];
+
+function usageCells({ keys, bytes, requestsPerSecond }: ShardUsage): readonly string[] {
+  return [String(keys), formatBytes(bytes), String(requestsPerSecond)];
+}
+
+function notesOf(status: ShardsResponse): readonly string[] {
+  const { prefixes, pendingPrefixes, requested, move, lastMove } = status;
+  const quoted = (all: readonly string[]): string =>
+    all.map((one) => JSON.stringify(one)).join(", ") || "none";
+  return [
+    `prefixes: ${quoted(prefixes)}`,
+    pendingPrefixes && `prefixes after the moves: ${quoted(pendingPrefixes)}`,
+    `balancer: ${status.balance ? "on" : "off"}`,
+    requested && `requested: ${describeRange(requested)}, for shard ${requested.shard}`,
+    move ? `moving: ${describeMove(move)}` : lastMove && `last move: ${describeMove(lastMove)}`,
+    ...status.hotspots.map((hotspot) => `${describeHotspot(hotspot)}.`),
+  ].filter((line) => line !== null);
+}
+
+export async function list(session: Session): Promise<void> {
+  const status = await session.withClient(({ admin }) => admin.shards());
+  if (session.wantsDocuments) return await session.printDocument(status);
+  const isSurveyed = status.version > 0;
+  if (!isSurveyed) return await session.printLine("this store isn't sharded: see docs/sharding.md");
+  const shards = status.shards.map((shard) => [
+    String(shard.number),
+    shard.available ? shard.phase : session.paint("red", "DOWN"),
+    shard.leader ?? "-",
+    String(shard.members.length),
+    ...(shard.available ? usageCells(shard) : UNKNOWN_USAGE),
+    shard.available ? formatBytes(shard.freeBytes) : "-",
+  ]);
+  await session.printTable([
+    ["SHARD", "STATE", "LEADER", "NODES", ...USAGE_HEAD, "FREE"],
+    ...shards,
+  ]);
+  if (session.format === "value") return;
+  const ranges = status.ranges.map((range) => [
+    describeRange(range),
+    String(range.shard),
+    ...(status.shards[range.shard]?.available ? usageCells(range) : UNKNOWN_USAGE),
+  ]);
+  await session.printLine("");
+  await session.printTable([["RANGE", "SHARD", ...USAGE_HEAD], ...ranges]);
+  await session.printLine(`\n${notesOf(status).join("\n")}`);
+}
+
+export async function which(session: Session, [key = ""]: readonly string[]): Promise<void> {
+  const location = await session.withClient(({ admin }) => admin.locate(key));
+  const { shard, partition } = location;
+  await session.print(location, `shard ${shard}, ${describePartition(partition)}`, String(shard));
+}
+
+export async function cancel(session: Session): Promise<void> {
+  const status = await session.withClient(({ admin }) => admin.cancelMove());
+  const { move } = status;
+  await session.print(status, move === null ? "no move is running now" : describeMove(move));
+}
+
+/** Bounds in hexadecimal, which sorts like the bytes. */
+interface Span {
+  readonly start: string;
+  readonly end: string;
+}
+
+const AFTER_ALL = "g";
+
+function spanOf({ start, end }: KeyBounds): Span {
+  const hex = ({ key, keyBase64 = "" }: JsonKey): string =>
+    (key === undefined ? Buffer.from(keyBase64, "base64") : Buffer.from(key)).toString("hex");
+  return { start: hex(start), end: end === null ? AFTER_ALL : hex(end) };
+}
+
+/** The ranges decide, because the balancer may have replaced `lastMove` since the last poll. */
+function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arrived" | "canceled" {
+  const prefix = Buffer.from(goal.prefix);
+  const [start, end] = [prefix.toString("hex"), Buffer.from(prefixEnd(prefix)).toString("hex")];
+  const overlaps = (one: KeyBounds): boolean => spanOf(one).start < end && start < spanOf(one).end;
+  const encloses = (one: KeyBounds): boolean =>
+    spanOf(one).start <= start && end <= spanOf(one).end;
+  const { requested, move, shards } = status;
+  if (requested?.shard === goal.shard && overlaps(requested)) return "running";
+  if (move?.to === goal.shard && overlaps(move)) return "running";
+  // The ranges of a shard that is down may be outdated or missing.
+  const ranges = status.ranges.filter((one) => overlaps(one) && shards[one.shard]?.available);
+  if (ranges.some((one) => one.shard === goal.shard && encloses(one))) return "arrived";
+  return ranges.some((one) => one.shard !== goal.shard) ? "canceled" : "running";
+}
+
+/** Follows one request to its end. The store drives the move, so any node can report on it. */
+class MoveWaiter {
+  readonly #session: Session;
+  readonly #goal: MoveRequest;
+  readonly #stopped: AbortSignal;
+  readonly #endsAtMs: number;
+  #shownStep = "";
+
+  constructor(session: Session, goal: MoveRequest) {
+    const { timeout } = session.flags;
+    const limitMs =
+      timeout === undefined ? Number.POSITIVE_INFINITY : parseMs(timeout, "--timeout");
+    this.#session = session;
+    this.#goal = goal;
+    this.#stopped = session.streams.shell?.stopped ?? new AbortController().signal;
+    this.#endsAtMs = performance.now() + limitMs;
+  }
+
+  /** @throws Error if the move was canceled */
+  async run({ admin }: KVStoreClient): Promise<void> {
+    const request = (): Promise<ShardsResponse> => admin.moveRange(this.#goal);
+    let status = await request().catch((error: unknown) => {
+      // Asking for the same move again changes nothing.
+      if (error instanceof UnknownOutcomeError) return this.#poll(request);
+      throw error;
+    });
+    const firstVersion = status.version;
+    while (outcomeOf(status, this.#goal) === "running") {
+      await this.#show(status);
+      const next = await this.#poll(() => admin.shards());
+      // A node that has just restarted may not know of the request yet.
+      if (next.version >= status.version) status = next;
+    }
+    if (outcomeOf(status, this.#goal) === "arrived") return;
+    const { lastMove } = status;
+    const why = lastMove !== null && lastMove.id >= firstVersion ? lastMove.cancelReason : "";
+    throw new Error(`the move was canceled${why && `: ${why}`}`);
+  }
+
+  async #poll(call: () => Promise<ShardsResponse>): Promise<ShardsResponse> {
+    const endsAtMs = Math.min(this.#endsAtMs, performance.now() + OUTAGE_MS_MAX);
+    let why = "the time limit has passed";
+    while (performance.now() < endsAtMs) {
+      await pause(POLL_MS, this.#stopped);
+      try {
+        return await call();
+      } catch (error) {
+        if (!(error instanceof KVClientError)) throw error;
+        if (!(error.retryable || error instanceof UnknownOutcomeError)) throw error;
+        why = error.message;
+        await this.#showWaiting("a node to respond");
+      }
+    }
+    throw new UnknownOutcomeError({ message: `${why}. The move may continue: see kv shards` });
+  }
+
+  async #show({ move, shards }: ShardsResponse): Promise<void> {
+    const needed = move ? [0, move.from, move.to] : shards.map(({ number }) => number);
+    const down = needed.find((number) => !shards[number]?.available);
+    if (down !== undefined) await this.#showWaiting(`shard ${down}, which is unavailable`);
+    else if (move?.reason === "manual") await this.#showMove(move);
+    else if (move !== null) await this.#showWaiting("another move to end");
+  }
+
+  async #showMove(move: MoveStatus): Promise<void> {
+    const share = copiedShare(move);
+    const elapsedMs = share < 1 ? Date.now() - Date.parse(move.startedAt) : 0;
+    const text = drawsProgress(this.#session)
+      ? withBar(describePhase(move), { share, elapsedMs })
+      : describeMove(move);
+    await this.#report(`${move.id} ${move.phase} ${Math.floor(share * 10)}`, text, move);
+  }
+
+  #showWaiting(what: string): Promise<void> {
+    return this.#report(what, `waiting for ${what}`, { waitingFor: what });
+  }
+
+  /** Without a terminal, each step gets one line. */
+  async #report(step: string, text: string, document: object): Promise<void> {
+    const session = this.#session;
+    if (drawsProgress(session)) {
+      const width = session.streams.stdout.columns || Number.POSITIVE_INFINITY;
+      await drawProgress(session, cut(text, width - 1));
+    } else if (step !== this.#shownStep) {
+      await session.note(session.wantsDocuments ? JSON.stringify(document) : text);
+    }
+    this.#shownStep = step;
+  }
+}
+
+export async function move(session: Session, words: readonly string[]): Promise<void> {
+  const [prefix = "", shard = ""] = words;
+  assertNamed("the prefix", prefix);
+  const goal = { prefix, shard: parseShard(shard) };
+  try {
+    await session.withClient((client) => new MoveWaiter(session, goal).run(client));
+  } finally {
+    if (drawsProgress(session)) await drawProgress(session, "");
+  }
+  await session.print(goal, `${JSON.stringify(prefix)} is on shard ${goal.shard}`);
+}
