@@ -55,6 +55,11 @@ export function urlOf(page: string, query: Readonly<Record<string, string | null
   return `${HOME}/${page}${text === "" ? "" : `?${text}`}`;
 }
 
+/** The address of a page with one parameter changed, and the others as they are now. */
+export function urlWith(page: string, name: string, value: string): string {
+  return urlOf(page, { ...Object.fromEntries(route.value.query), [name]: value });
+}
+
 /** Links within the console change the page instead of loading it; others are the browser's. */
 export function followLinks(): void {
   addEventListener("popstate", follow);

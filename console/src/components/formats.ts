@@ -1,5 +1,7 @@
 /** Numbers, sizes and times as people read them. Pure. */
 
+export { byteUnitOf, formatBytes } from "@kvcluster/client/health";
+
 const SECOND = 1_000;
 const minute = 60 * SECOND;
 const hour = 60 * minute;
@@ -32,28 +34,6 @@ export function formatDuration(ms: number): string {
     ms < day ? ([hour, minute, "h", "min"] as const) : ([day, hour, "d", "h"] as const);
   const rest = Math.floor((ms % large) / small);
   return `${Math.floor(ms / large)} ${unit}${rest === 0 ? "" : ` ${rest} ${part}`}`;
-}
-
-export interface ByteUnit {
-  readonly name: string;
-  readonly bytes: number;
-}
-
-const byteUnits: readonly ByteUnit[] = ["KiB", "MiB", "GiB", "TiB"].map((name, at) => ({
-  name,
-  bytes: 1_024 ** (at + 1),
-}));
-
-/** The unit in which a size has one to three digits. */
-export function byteUnitOf(bytes: number): ByteUnit {
-  return byteUnits.findLast((unit) => bytes >= 0.9995 * unit.bytes) ?? { name: "B", bytes: 1 };
-}
-
-/** `512 B`, `18.4 GiB` */
-export function formatBytes(bytes: number): string {
-  const unit = byteUnitOf(bytes);
-  const value = bytes / unit.bytes;
-  return `${unit.bytes === 1 || value >= 99.95 ? value.toFixed(0) : value.toFixed(1)} ${unit.name}`;
 }
 
 /** Pods are known by long names, of which the end says most: `shop/checkout` is enough. */

@@ -1,15 +1,17 @@
 /** The cluster page, in the order that on-call needs: health, what to do, then the details. */
 
-import { findClusterProblems, operatedBy } from "@kvcluster/client/health";
+import { findClusterProblems, findShardProblems, operatedBy } from "@kvcluster/client/health";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
+import { atShard, chosenShard, useShards } from "../../api/shards.ts";
 import { clock } from "../../components/countdown.tsx";
 import { Findings } from "../../components/finding.tsx";
 import { formatCount } from "../../components/formats.ts";
 import { Skeleton } from "../../components/lazy.tsx";
+import { ShardPicker } from "../../components/shard-picker.tsx";
 import { StatusSentence } from "../../components/status-sentence.tsx";
 import { route } from "../../route.ts";
 import { flagPage } from "../../shell/flags.ts";
@@ -17,6 +19,7 @@ import { type Histories, tenuresOf } from "./history.ts";
 import { Leadership } from "./leadership.tsx";
 import { Load } from "./load.tsx";
 import { Members } from "./members.tsx";
+import { Shards } from "./shards.tsx";
 import { memberRows, summarize } from "./summary.ts";
 import { type HistoryRange, ranges, useHistory } from "./use-history.ts";
 
@@ -31,31 +34,49 @@ function chosenRange(): HistoryRange {
 }
 
 export function ClusterPage(): JSX.Element {
+  const status = useShards();
+  const findings = status === null ? [] : findShardProblems(status);
+  const outages = findings.filter(({ severity }) => severity !== "advice");
+  return (
+    <div class="page">
+      <Findings findings={outages} />
+      {status === null ? null : <Shards status={status} />}
+      <ShardPicker page="cluster" status={status} />
+      <Cluster key={chosenShard()} hasOutage={outages.length > 0} />
+    </div>
+  );
+}
+
+/** One shard, or all of an unsharded store. */
+function Cluster({ hasOutage }: { hasOutage: boolean }): JSX.Element {
   const range = chosenRange();
-  const { value: status, at, error, refresh } = usePolled<ClusterStatus>("/v1/cluster", REFRESH_MS);
+  const {
+    value: status,
+    at,
+    error,
+    refresh,
+  } = usePolled<ClusterStatus>(atShard("/v1/cluster"), REFRESH_MS);
   const known = useHistory(range);
   const histories = known?.members ?? noHistories;
   const history = { members: [...histories.values()], silent: known?.silent ?? [] };
   const rows = status === null ? [] : memberRows({ status, history });
   const findings = status === null ? [] : findClusterProblems({ status, history });
   const problems = findings.filter(({ severity }) => severity !== "advice");
-  const hasProblem = problems.length > 0;
+  const hasProblem = hasOutage || problems.length > 0;
   useEffect(() => flagPage("cluster", hasProblem), [hasProblem]);
   if (status === null) {
     if (error === null) return <Skeleton />;
-    return (
-      <div class="page">
-        <StatusSentence tone="bad" sentence={messageOf(error)} />
-      </div>
-    );
+    return <StatusSentence tone="bad" sentence={messageOf(error)} />;
   }
   const operated = operatedBy(status.members);
   const tenures = tenuresOf([...histories.values()], clock.value);
   const moment = { nowMs: clock.value, respondedMs: at, error: error && messageOf(error) };
   const keys = Math.max(0, ...Array.from(histories.values(), (one) => one.keys));
+  const { tone, sentence } = summarize(status, rows, { tenures, moment });
+  const subject = status.shard === undefined ? "" : `Shard ${status.shard}: `;
   return (
-    <div class="page">
-      <StatusSentence {...summarize(status, rows, { tenures, moment })}>
+    <>
+      <StatusSentence tone={tone} sentence={subject + sentence}>
         <span>
           Revision <b>{formatCount(status.node.revision)}</b>
         </span>
@@ -72,6 +93,6 @@ export function ClusterPage(): JSX.Element {
       />
       <Load histories={histories} range={range} />
       <Leadership {...{ histories, tenures, range }} names={rows.map(({ name }) => name)} />
-    </div>
+    </>
   );
 }

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import { clock } from "../../components/countdown.tsx";
 import { byteUnitOf, formatCount, formatMs, formatTime } from "../../components/formats.ts";
 import { type ChartLine, LineChart } from "../../components/line-chart.tsx";
-import { navigate, urlOf } from "../../route.ts";
+import { navigate, urlWith } from "../../route.ts";
 import { alignLines, beginOf, foldLines, type Histories, type Lines, lastOf } from "./history.ts";
 import { type HistoryRange, ranges } from "./use-history.ts";
 
@@ -88,7 +88,7 @@ function RangeButton({ one, isOn }: { one: HistoryRange; isOn: boolean }): JSX.E
       type="button"
       class="btn quiet"
       aria-pressed={isOn}
-      onClick={() => navigate(urlOf("cluster", { range: one.name }), { replace: true })}
+      onClick={() => navigate(urlWith("cluster", "range", one.name), { replace: true })}
     >
       {one.name.replace(/(\d+)/, "$1 ")}
     </button>

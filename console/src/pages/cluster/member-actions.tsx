@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { fetchJson } from "../../api/request.ts";
+import { atShard } from "../../api/shards.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { canLead, type MemberRow } from "./summary.ts";
 
@@ -19,7 +20,7 @@ export interface MemberActionsProps {
 const CHANGE_MS_MAX = 20_000;
 
 function handOver(target: string | null): Promise<unknown> {
-  return fetchJson("/v1/cluster/leader", {
+  return fetchJson(atShard("/v1/cluster/leader"), {
     method: "POST",
     json: target === null ? {} : { target },
     timeoutMs: CHANGE_MS_MAX,
@@ -27,7 +28,7 @@ function handOver(target: string | null): Promise<unknown> {
 }
 
 function remove(name: string): Promise<unknown> {
-  return fetchJson(`/v1/cluster/members/${encodeURIComponent(name)}`, {
+  return fetchJson(atShard(`/v1/cluster/members/${encodeURIComponent(name)}`), {
     method: "DELETE",
     timeoutMs: CHANGE_MS_MAX,
   });
@@ -67,7 +68,7 @@ function Drain({ member, onDone }: { member: MemberRow; onDone: () => void }): J
       onConfirm={async () => {
         const path = `/v1/cluster/members/${encodeURIComponent(member.name)}/drain`;
         const duration = DRAIN_MINUTES * 60_000;
-        await fetchJson(`${path}?duration=${duration}`, {
+        await fetchJson(atShard(`${path}?duration=${duration}`), {
           method: "POST",
           timeoutMs: CHANGE_MS_MAX,
         });

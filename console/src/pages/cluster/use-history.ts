@@ -3,6 +3,7 @@ import { KVClientError } from "@kvcluster/client/browser";
 import type { ClusterHistory } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";
 import { fetchJson } from "../../api/request.ts";
+import { atShard } from "../../api/shards.ts";
 import { addResponse, type Histories, knownUntil } from "./history.ts";
 
 export interface HistoryRange {
@@ -36,7 +37,7 @@ export function useHistory({ lengthMs, everyMs }: HistoryRange): KnownHistory | 
     let sinceMs = Date.now() - lengthMs;
     const next = async (): Promise<void> => {
       try {
-        const path = `/v1/cluster/history?every=${everyMs}&since=${sinceMs}`;
+        const path = atShard(`/v1/cluster/history?every=${everyMs}&since=${sinceMs}`);
         const response = await fetchJson<ClusterHistory>(path, { signal: left.signal });
         members = addResponse(members, response, Date.now() - lengthMs);
         sinceMs = Math.max(sinceMs, knownUntil(response));

@@ -2,8 +2,11 @@
 import type { ClusterWatches, JsonKey, MemberWatches, WatchGroup } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { usePolled } from "../../api/polled.ts";
+import { atShard, chosenShard, useShards } from "../../api/shards.ts";
 import { formatCount, formatSubject } from "../../components/formats.ts";
+import { ShardPicker } from "../../components/shard-picker.tsx";
 import { StateLabel } from "../../components/state-label.tsx";
+import { route } from "../../route.ts";
 import { describeCount } from "./watch-count.ts";
 
 const REFRESH_MS = 5_000;
@@ -54,11 +57,21 @@ function compare(a: Row, b: Row): number {
   return Number(isLate(b)) - Number(isLate(a)) || (nameOf(a) < nameOf(b) ? -1 : 1);
 }
 
-export function Watches(): JSX.Element | null {
-  const { value } = usePolled<ClusterWatches>("/v1/cluster/watches", REFRESH_MS);
+export function Watches(): JSX.Element {
+  const shards = useShards();
+  return (
+    <>
+      <ShardPicker page={route.value.page} status={shards} />
+      <WatchTable key={chosenShard()} hidesEmpty={shards === null} />
+    </>
+  );
+}
+
+function WatchTable({ hidesEmpty }: { hidesEmpty: boolean }): JSX.Element | null {
+  const { value } = usePolled<ClusterWatches>(atShard("/v1/cluster/watches"), REFRESH_MS);
   if (value === null) return null;
   const rows = value.members.flatMap(rowsOf).sort(compare);
-  if (rows.length === 0 && value.silent.length === 0) return null;
+  if (hidesEmpty && rows.length === 0 && value.silent.length === 0) return null;
   return (
     <section class="leases">
       <div class="head">

@@ -5,9 +5,11 @@ import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { messageOf } from "../../api/error-message.ts";
 import { usePolled } from "../../api/polled.ts";
+import { atShard, chosenShard, useShards } from "../../api/shards.ts";
 import { Findings } from "../../components/finding.tsx";
 import { formatTime } from "../../components/formats.ts";
 import { Skeleton } from "../../components/lazy.tsx";
+import { ShardPicker } from "../../components/shard-picker.tsx";
 import { StatusSentence } from "../../components/status-sentence.tsx";
 import { flagPage } from "../../shell/flags.ts";
 import { AuditLogs } from "./audit-logs.tsx";
@@ -27,8 +29,20 @@ function useBefore(value: ClusterSecurity | null): ClusterSecurity | null {
 }
 
 export function SecurityPage(): JSX.Element {
-  const { value: status } = usePolled<ClusterStatus>("/v1/cluster", REFRESH_MS);
-  const { value, at, error } = usePolled<ClusterSecurity>("/v1/cluster/security", REFRESH_MS);
+  return (
+    <div class="page security">
+      <ShardPicker page="security" status={useShards()} />
+      <Security key={chosenShard()} />
+    </div>
+  );
+}
+
+function Security(): JSX.Element {
+  const { value: status } = usePolled<ClusterStatus>(atShard("/v1/cluster"), REFRESH_MS);
+  const { value, at, error } = usePolled<ClusterSecurity>(
+    atShard("/v1/cluster/security"),
+    REFRESH_MS,
+  );
   const before = useBefore(value);
   const operated = status && operatedBy(status.members);
   const problems = value === null ? [] : findSecurityProblems(value, operated);
@@ -36,17 +50,13 @@ export function SecurityPage(): JSX.Element {
   useEffect(() => flagPage("security", isFlagged), [isFlagged]);
   if (value === null) {
     if (error === null) return <Skeleton />;
-    return (
-      <div class="page">
-        <StatusSentence tone="bad" sentence={messageOf(error)} />
-      </div>
-    );
+    return <StatusSentence tone="bad" sentence={messageOf(error)} />;
   }
   const stale = `The cluster isn’t responding. Showing its state as of ${formatTime(at)}`;
   const summary =
     error === null ? summarize(value, problems) : ({ tone: "warn", sentence: stale } as const);
   return (
-    <div class="page security">
+    <>
       <StatusSentence {...summary} />
       <Findings findings={problems} />
       {value.silent.map(({ name, why }) => (
@@ -60,6 +70,6 @@ export function SecurityPage(): JSX.Element {
       </div>
       <Limits clients={clientUsage(value, before)} />
       <AuditLogs members={value.members} />
-    </div>
+    </>
   );
 }
