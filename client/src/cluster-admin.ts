@@ -187,8 +187,8 @@ export class ClusterAdmin {
     addresses: MemberAddressesBody & ShardOptions,
   ): Promise<ChangeResponse> {
     callOptionsOf(addresses, { peerAddress: textRule, clientAddress: textRule, shard: shardRule });
-    const { peerAddress, clientAddress, ...options } = addresses;
-    const body = { peerAddress, clientAddress };
+    const { peerAddress: _peer, clientAddress: _client, ...options } = addresses;
+    const { signal: _signal, timeoutMs: _timeoutMs, shard: _shard, ...body } = addresses;
     return decodeChange(await this.#send("PATCH", { path: memberPath(member), body }, options));
   }
 

@@ -253,10 +253,10 @@ function inShard(shard: number | undefined): string {
   return shard === undefined ? "" : ` of shard ${shard}`;
 }
 
-async function parseMember(text: string): Promise<MemberRef> {
+/** The client checks a name exactly. Its pattern would load the schemas at every start. */
+function parseMember(text: string): MemberRef {
   if (/^\d+$/.test(text)) return Number(text);
-  const { MEMBER_NAME_PATTERN } = await import("@kvcluster/protocol");
-  if (MEMBER_NAME_PATTERN.test(text)) return text;
+  if (/^\w[\w.-]*$/.test(text)) return text;
   throw new UsageError(`expected a member's ID or name, got ${JSON.stringify(text)}`);
 }
 
@@ -267,7 +267,7 @@ async function changeMember(
   [ref = ""]: readonly string[],
   change: MemberChange,
 ): Promise<void> {
-  const member = await parseMember(ref);
+  const member = parseMember(ref);
   const response = await session.withClient(async (client) => {
     const at = givenShard(session) ?? (await shardOf(client, member));
     return { ...(await client.admin[change](member, at)), ...at };
@@ -276,7 +276,7 @@ async function changeMember(
 }
 
 async function transferLeader(session: Session, [target]: readonly string[]): Promise<void> {
-  const ref = target === undefined ? null : await parseMember(target);
+  const ref = target === undefined ? null : parseMember(target);
   const response = await session.withClient(async (client) => {
     const at = givenShard(session) ?? (await shardOf(client, ref));
     return { ...(await client.admin.transferLeader(ref, at)), ...at };
