@@ -173,6 +173,10 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
     [options],
     [{ verb: slot("type", "write"), key, as: slot("body", { sub: "anna" }), ...call }],
   ],
+  "admin.shards": onlyOptions,
+  "admin.cancelMove": onlyOptions,
+  "admin.configureShards": [[slot("body", {}), options]],
+  "admin.moveRange": [[slot("body", {}), options]],
   "admin.locate": [[key, options]],
   "admin.drain": [[options], [{ durationMs: slot("duration", 5), ...call }]],
   "leases.grant": [

@@ -323,6 +323,7 @@ export class ClusterAdmin {
    * await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
    */
   async configureShards(body: ShardingRequest, options: CallOptions = {}): Promise<ShardsResponse> {
+    check("the shards", body, objectRule);
     return decodeShards(await this.#send("PUT", { path: "/v1/shards", body }, options));
   }
 
@@ -334,6 +335,7 @@ export class ClusterAdmin {
    * await client.admin.moveRange({ prefix: "users/anna/", shard: 2 });
    */
   async moveRange(body: MoveRequest, options: CallOptions = {}): Promise<ShardsResponse> {
+    check("the move", body, objectRule);
     return decodeShards(await this.#post("/v1/shards/move", body, options));
   }
 

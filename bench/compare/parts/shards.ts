@@ -97,7 +97,9 @@ class Subject {
       }
     }
     const [local, remote] = [median(costs[0]), median(costs[1])];
-    const both = `${rate(local)} µs of CPU through a node of its own shard, and ${rate(remote)} µs through another`;
+    const both =
+      `${rate(local)} µs of CPU through a node of its own shard, ` +
+      `and ${rate(remote)} µs through another`;
     return `A get costs ${both}: ${(remote / local).toFixed(2)} × (goal: at most 1.6).`;
   }
 
@@ -122,8 +124,12 @@ class Subject {
     };
     await Promise.all([move(), write(0), write(1), write(2)]);
     const p99 = slowest.toSorted((a, b) => a - b)[Math.ceil(0.99 * slowest.length) - 1] ?? 0;
-    const times = `${milliseconds(median(slowest))} ms at the median and ${milliseconds(p99)} ms at p99`;
-    return `In ${slowest.length} moves of 1,000 keys under three writers, a move's slowest write took ${times} (goal: below 100).`;
+    const times =
+      `${milliseconds(median(slowest))} ms at the median ` + `and ${milliseconds(p99)} ms at p99`;
+    return (
+      `In ${slowest.length} moves of 1,000 keys under three writers, ` +
+      `a move's slowest write took ${times} (goal: below 100).`
+    );
   }
 }
 
@@ -145,7 +151,8 @@ async function run(context: BenchContext): Promise<PartReport> {
     while (pairs.length < context.sizes.rounds)
       pairs.push([await subject.putsWithQuota(), await baseline.putsWithQuota()]);
     const both = (metric: keyof Result): string =>
-      `${rate(median(pairs.map(([one]) => one[metric])))} (${rate(median(pairs.map(([, one]) => one[metric])))})`;
+      `${rate(median(pairs.map(([one]) => one[metric])))} ` +
+      `(${rate(median(pairs.map(([, one]) => one[metric])))})`;
     const ratio = median(pairs.map(([one, base]) => one.perSecond / base.perSecond));
     rows.push([
       layout.title,
@@ -160,7 +167,9 @@ async function run(context: BenchContext): Promise<PartReport> {
     );
   }
   const head = ["Layout", "Nodes", "× three unsharded nodes", "Puts per second", "CPU µs"];
-  const setup = `Each node has a quota of ${CORES_PER_NODE} cores, and ${IN_FLIGHT_PER_NODE} puts in flight. Without quotas:`;
+  const setup =
+    `Each node has a quota of ${CORES_PER_NODE} cores, ` +
+    `and ${IN_FLIGHT_PER_NODE} puts in flight. Without quotas:`;
   return { text: `${table(head, rows)}\n\n${setup}\n\n- ${notes.join("\n- ")}`, measurements: [] };
 }
 

@@ -11,7 +11,7 @@ export interface Sample {
   readonly request: InjectOptions;
 }
 
-function json(method: "POST" | "PATCH", url: string, body: object): InjectOptions {
+function json(method: "POST" | "PUT" | "PATCH", url: string, body: object): InjectOptions {
   return {
     method,
     url,
@@ -69,6 +69,10 @@ const samples: Readonly<Record<string, Sample>> = {
   },
   "POST /v1/compact": admin(json("POST", "/v1/compact", { revision: 1 })),
   "GET /v1/cluster": admin({ method: "GET", url: "/v1/cluster" }),
+  "GET /v1/shards": admin({ method: "GET", url: "/v1/shards" }),
+  "PUT /v1/shards": admin(json("PUT", "/v1/shards", { prefixes: [], shards: [] })),
+  "POST /v1/shards/move": admin(json("POST", "/v1/shards/move", { prefix: "a/", shard: 0 })),
+  "DELETE /v1/shards/move": admin({ method: "DELETE", url: "/v1/shards/move" }),
   "GET /v1/shards/locate": admin({ method: "GET", url: "/v1/shards/locate?key=k" }),
   "GET /v1/cluster/history": admin({ method: "GET", url: "/v1/cluster/history?own=true" }),
   "GET /v1/cluster/watches": admin({ method: "GET", url: "/v1/cluster/watches?own=true" }),

@@ -140,7 +140,7 @@ test("a partition that no move can help is reported", () => {
   assert.deepEqual(found.sort(), ["hot 100006/", "large 100005/"]);
 });
 
-test("new shards get equal shares in one range each, and a draining one gives up everything", () => {
+test("new shards get equal shares in one range each, and a draining one keeps nothing", () => {
   const world = new World(3, uniform(30, 1, 0));
   world.fillAll();
   assert.deepEqual(world.mebibytes, [10, 10, 10]);
