@@ -14,7 +14,9 @@ export class ShardedStore {
   constructor(shards: number, options: ClusterOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
       const sharding = { ...options.settings?.["sharding"], shard };
-      const settings = { ...options.settings, sharding };
+      // All nodes dial each other at once, on one machine.
+      const peers = { connectTimeoutMs: 10_000, ...options.settings?.["peers"] };
+      const settings = { ...options.settings, sharding, peers };
       const [home] = this.shards;
       this.shards.push(
         new TestCluster({

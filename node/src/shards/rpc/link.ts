@@ -19,6 +19,13 @@ import {
 } from "./calls.ts";
 
 const RECONNECT_MS = 250;
+/**
+ * After a failed attempt, a link waits for a random time of up to this many times its duration.
+ * Every node dials every other one. On busy nodes, handshakes that all time out together would
+ * otherwise begin together again, and none would ever finish.
+ */
+const BACKOFF_FACTOR = 4;
+const BACKOFF_MS_MAX = 5000;
 /** The member gets this long to report a missed deadline itself, which says more. */
 const DEADLINE_GRACE_MS = 250;
 
@@ -64,6 +71,7 @@ export class Link {
   #lastId = 0;
   /** Counted in ticks, so that a pause of this process doesn't look like the member's silence. */
   #silentMs = 0;
+  #reconnectMs = RECONNECT_MS;
   #isDialing = false;
   #isClosed = false;
 
@@ -106,7 +114,7 @@ export class Link {
     const nowMs = this.#setup.runtime.monotonicMs();
     this.#abandon("it didn't respond in time", ({ endsAtMs }) => endsAtMs <= nowMs);
     if (this.#channel === null) {
-      if (!this.#isDialing && this.#silentMs >= RECONNECT_MS) void this.#connect();
+      if (!this.#isDialing && this.#silentMs >= this.#reconnectMs) void this.#connect();
     } else if (this.#silentMs > 2 * REPORT_MS + 2 * this.#setup.electionTimeoutMs) {
       this.problem = `silent for ${this.#silentMs} ms`;
       this.#channel.close(this.problem);
@@ -124,9 +132,14 @@ export class Link {
   }
 
   async #connect(): Promise<void> {
+    const { runtime } = this.#setup;
+    const startedMs = runtime.monotonicMs();
     this.#isDialing = true;
     this.problem = await this.#setup.network.connect(this.address, (one) => this.#accept(one));
     this.#isDialing = false;
+    const failedMs = this.problem === null ? 0 : runtime.monotonicMs() - startedMs;
+    const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_FACTOR * failedMs);
+    this.#reconnectMs = RECONNECT_MS + runtime.random() * backoffMs;
     this.#silentMs = 0;
     if (this.#isClosed) this.close();
     else this.#listener.onStatus();
