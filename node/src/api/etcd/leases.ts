@@ -111,16 +111,21 @@ function isMissing(error: unknown): boolean {
  * A client renews all its leases on one stream. Whatever arrives while one batch is under way forms
  * the next one, so the rate doesn't depend on the latency between the nodes. Responses keep the
  * order of the requests. A forbidden lease counts as missing: an error would end the stream,
- * and with it the renewals of the client's own leases.
+ * and with it the renewals of the client's own leases. For the same reason, a lease whose keys are
+ * on a shard that is down gets no response, unless it's the stream's only one. Clients ask again.
  */
 async function keepAlive(
   requests: AsyncIterable<LeaseKeepAliveRequest>,
   send: (response: LeaseKeepAliveResponse) => Promise<void>,
   call: Call,
 ): Promise<void> {
+  let firstId: bigint | undefined;
+  let hasSeveral = false;
   for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX)) {
     const caller = callerOf(call);
     const ids = batch.map(({ ID }) => fromInt64(ID));
+    firstId ??= ids[0];
+    hasSeveral ||= ids.some((id) => id !== firstId);
     const { remainingMs, revision } = await call.service.leases
       .renewAll(caller, ids)
       .catch(async (error: unknown) => {
@@ -130,7 +135,9 @@ async function keepAlive(
       });
     const header = toHeader({ ...call.service.gate.positionFor(caller), revision });
     for (const [at, { ID }] of batch.entries()) {
-      await send({ header, ID, TTL: toSeconds(remainingMs[at] ?? 0) });
+      const result = remainingMs[at] ?? 0;
+      if (typeof result === "number") await send({ header, ID, TTL: toSeconds(result) });
+      else if (!hasSeveral) throw result;
     }
   }
 }

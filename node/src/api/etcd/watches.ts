@@ -15,6 +15,7 @@ import { LRUCache } from "lru-cache";
 import {
   ApiError,
   type Change,
+  codeOf,
   type EventBatch,
   type EventSource,
   type Watch,
@@ -237,7 +238,12 @@ class WatchCall {
     this.#countReadAhead(1);
     this.#created = Promise.allSettled([opening, this.#created])
       .then(async () => {
-        const opened = await opening;
+        const opened = await opening.catch((error: unknown) => {
+          // If the stream ended, its client would repeat this request, and interrupt the watches
+          // on other shards each time.
+          if (codeOf(error) !== "SHARD_UNAVAILABLE" || this.#watches.size === 0) throw error;
+          return toGrpcError(error, false).message;
+        });
         await tasks.run(() => this.#confirm(opened, request));
       })
       .catch((error: unknown) => {

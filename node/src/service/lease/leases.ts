@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import type { LimitsConfig } from "../../config/index.ts";
 import { type Command, type CommandResult, type Lease, NO_LEASE } from "../../kv/index.ts";
 import type { LeaseQuery, LeaseRow, ReplicaPort } from "../../replica/index.ts";
-import { ApiError } from "../api-error.ts";
+import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
@@ -155,22 +155,28 @@ export class Leases {
   /**
    * Renews many leases with one read barrier and one request to the leader.
    *
-   * @returns the remaining time of each in ms, or 0 if it's missing or forbidden; and a
-   * revision from before the renewals that includes every write acknowledged before the call
+   * @returns the remaining time of each in ms, 0 if it's missing or forbidden, or the error if its
+   * keys can't be checked because their shard is down; and a revision from before the renewals
+   * that includes every write acknowledged before the call
    * @throws ApiError FORBIDDEN, or ReplicaError
    */
   async renewAll(
     caller: Caller,
     ids: readonly bigint[],
-  ): Promise<{ readonly remainingMs: readonly number[]; readonly revision: number }> {
+  ): Promise<{ readonly remainingMs: readonly (number | Error)[]; readonly revision: number }> {
+    const unchecked = new Map<bigint, Error>();
     const denied = await this.findDenied(
       caller,
       ids.map((lease) => ({ lease })),
+      unchecked,
     );
     const replica = this.#gate.authorizeLeases(caller);
     const { revision } = await replica.summary();
-    const renew = async (lease: bigint): Promise<number> =>
-      denied.has(lease) ? 0 : await replica.timeToLive({ lease, renews: true }, caller.deadlineMs);
+    const renew = async (lease: bigint): Promise<number | Error> => {
+      if (denied.has(lease)) return 0;
+      const query = { lease, renews: true };
+      return unchecked.get(lease) ?? (await replica.timeToLive(query, caller.deadlineMs));
+    };
     return { remainingMs: await Promise.all(ids.map(renew)), revision };
   }
 
@@ -265,11 +271,13 @@ export class Leases {
 
   /**
    * Returns the leases that the caller can't use, with their errors: LEASE_NOT_FOUND or FORBIDDEN.
+   * @param unchecked gets the leases whose keys are on a shard that is down. Without it, they throw.
    * @throws ReplicaError
    */
   async findDenied(
     caller: Caller,
     uses: readonly LeaseUse[],
+    unchecked?: Map<bigint, Error>,
   ): Promise<ReadonlyMap<bigint, ApiError>> {
     const denied = new Map<bigint, ApiError>();
     if (uses.length === 0) return denied;
@@ -286,7 +294,11 @@ export class Leases {
         return;
       }
       const attached = own.flatMap(({ key }) => (key === undefined ? [] : [key]));
-      const denial = await findDenial(replica, lease, { writable, attached });
+      const denial = await findDenial(replica, lease, { writable, attached }).catch((error) => {
+        if (unchecked === undefined || codeOf(error) !== "SHARD_UNAVAILABLE") throw error;
+        unchecked.set(id, error);
+        return null;
+      });
       if (denial !== null) denied.set(id, this.#gate.denyLease(caller, id, denial));
     });
     await Promise.all(checks);

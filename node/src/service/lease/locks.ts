@@ -78,6 +78,7 @@ const REMOVAL_MS_MAX = 30 * 60_000;
 const REMOVALS_MAX = 10_000;
 const TEMPORARY: ReadonlySet<string> = new Set([
   "NO_LEADER",
+  "SHARD_UNAVAILABLE",
   "OVERLOADED",
   "OUTCOME_UNKNOWN",
   "DEADLINE_EXCEEDED",

@@ -1,0 +1,225 @@
+/** etcd's API and its JSON gateway on a sharded store. */
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { mintToken, readSecret } from "@kvcluster/client";
+import { WatchCreateRequest, type WatchResponse } from "@kvcluster/protocol/etcd";
+import { base64, GatewayClient } from "../../../node/testing/api/grpc/gateway.ts";
+import { GrpcClient } from "../etcd/grpc-client.test-kit.ts";
+import { DEADLINE } from "../harness/cluster.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
+
+const store = new ShardedStore(3, { nodes: 1, servesEtcd: true });
+const SHARDS = [0, 1, 2];
+const [INVALID_ARGUMENT, UNAVAILABLE] = [3, 14];
+let token = "";
+
+before(() =>
+  store.check(async () => {
+    await store.form();
+    await store.configure();
+    await store.move("b/", 1);
+    await store.move("c/", 2);
+    // Not for all keys, so that a renewal must check those of its lease.
+    const grants = [..."abclm"].map((prefix) => ({ prefix, verbs: ["read", "write"] as const }));
+    const secret = await readSecret(store.shard(0).secrets.tokenSecret);
+    token = mintToken({ secret, subject: "tests", ttlSeconds: 7200, grants });
+  }),
+);
+after(() => store.destroy());
+
+function scenario(title: string, run: () => Promise<void>): void {
+  test(title, DEADLINE, () => store.check(run));
+}
+
+const nodeOf = (shard: number) => store.shard(shard).nodes[0] ?? assert.fail();
+const grpc = (via: number) => new GrpcClient(`http://${nodeOf(via).etcdAddress}`, { token });
+const gateway = (via: number) =>
+  new GatewayClient(nodeOf(via).etcdAddress, { authorization: token });
+
+async function put(key: string): Promise<number> {
+  return (await store.via(0).put(key, "")).revision;
+}
+
+async function grant(): Promise<bigint> {
+  using client = grpc(0);
+  return (await client.call("LeaseGrant", { ID: 0n, TTL: 600n })).ID;
+}
+
+async function whileDown(shard: number, run: () => Promise<void>): Promise<void> {
+  await nodeOf(shard).kill();
+  try {
+    await run();
+  } finally {
+    nodeOf(shard).start();
+    for (const via of SHARDS)
+      await eventually("all shards serve", () => Array.fromAsync(store.via(via).list({})));
+  }
+}
+
+function watchStream(client: GrpcClient) {
+  const call = client.open("Watch");
+  const next = async (): Promise<WatchResponse> =>
+    (await call.next()) ?? assert.fail((await call.ended).text);
+  return {
+    create(key: string): Promise<WatchResponse> {
+      const value = { ...WatchCreateRequest.decode(new Uint8Array(0)), key: Buffer.from(key) };
+      call.send({ requestUnion: { $case: "createRequest", value } });
+      return next();
+    },
+    /** Like Kubernetes, it asks until there's a response. */
+    async progress(): Promise<number> {
+      const ask = () => call.send({ requestUnion: { $case: "progressRequest", value: {} } });
+      using _ = setInterval(ask, 100);
+      const { watchId, header } = await next();
+      assert.equal(watchId, -1n);
+      return Number(header?.revision);
+    },
+    /** Writes a key, which must be the stream's next event. */
+    async receives(key: string): Promise<number> {
+      const revision = await put(key);
+      let response = await next();
+      for (; response.watchId === -1n; response = await next())
+        assert.ok(Number(response.header?.revision) < revision, "progress overtook an event");
+      const events = response.events.map(({ kv }) => Number(kv?.modRevision));
+      assert.deepEqual([events, Number(response.header?.revision)], [[revision], revision]);
+      return revision;
+    },
+  };
+}
+
+scenario(
+  "one stream has watches on a shard that leads, one that lags and one that moves",
+  async () => {
+    using client = grpc(1);
+    const stream = watchStream(client);
+    await stream.create("b/w");
+    for (let n = 0; n < 10; n += 1) await stream.receives("b/w");
+    for (const key of ["c/w", "m/w"]) {
+      await stream.create(key);
+      await stream.receives(key);
+    }
+    for (const shard of [2, 1, 0]) {
+      await store.move("m/", shard);
+      const written = await stream.receives("b/w");
+      const progress = await stream.progress();
+      assert.ok(progress >= written);
+      for (const key of ["m/w", "c/w"]) assert.ok((await stream.receives(key)) > progress);
+    }
+  },
+);
+
+scenario("a get of a directory's name has the revision of its keys on another shard", async () => {
+  for (const via of SHARDS) {
+    using client = gateway(via);
+    const written = await put("c/k");
+    const { header } = await client.call("kv/range", { key: base64("c") });
+    assert.ok(Number(header.revision) >= written);
+    assert.ok((await put("c/k")) > Number(header.revision));
+  }
+});
+
+scenario("Txn and DeleteRange over two partitions are InvalidArgument", async () => {
+  using client = gateway(2);
+  const [one, other] = [base64("a1/k"), base64("a2/k")];
+  const write = { request_put: { key: one } };
+  for (const [route, body] of [
+    ["kv/txn", { success: [write, { request_put: { key: other } }] }],
+    ["kv/txn", { compare: [{ key: other, target: "CREATE" }], success: [write] }],
+    ["kv/txn", { success: [one, other].map((key) => ({ request_range: { key } })) }],
+    ["kv/deleterange", { key: one, range_end: other }],
+  ] as const) {
+    const { code, message } = await client.call(route, body);
+    assert.equal(code, INVALID_ARGUMENT);
+    assert.match(message, /CROSS_PARTITION/);
+  }
+  assert.equal(await store.via(0).get("a1/k"), null);
+  assert.equal((await client.call("kv/txn", { success: [write] })).succeeded, true);
+});
+
+scenario("a contended lock has one holder at a time while it moves", async () => {
+  const tokens: bigint[] = [];
+  let isMoving = true;
+  const contend = async (via: number): Promise<void> => {
+    using client = grpc(via);
+    const request = { name: Buffer.from("l"), lease: await grant(), value: Buffer.alloc(0) };
+    while (isMoving) {
+      const { leader = assert.fail() } = await client.call("Campaign", request);
+      assert.ok(leader.rev > (tokens.at(-1) ?? 0n));
+      tokens.push(leader.rev);
+      assert.equal((await client.call("Leader", request)).kv?.createRevision, leader.rev);
+      assert.equal(tokens.at(-1), leader.rev);
+      await client.call("Resign", { leader });
+    }
+  };
+  const move = async (): Promise<void> => {
+    for (const shard of [1, 2, 0]) {
+      await store.move("l/", shard);
+      await eventually("the lock is taken there", () => Number(tokens.at(-1)) % 16 === shard);
+    }
+  };
+  const moving = move().finally(() => {
+    isMoving = false;
+  });
+  await Promise.all([moving, ...[...SHARDS, ...SHARDS].map(contend)]);
+});
+
+scenario("a shard that is down stalls only its own watches on a stream", async () => {
+  using client = grpc(1);
+  const stream = watchStream(client);
+  for (const key of ["a/w", "c/w"]) await stream.create(key);
+  await whileDown(2, async () => {
+    await stream.receives("a/w");
+    assert.match((await stream.create("c/new")).cancelReason, /SHARD_UNAVAILABLE: shard 2/);
+    await stream.receives("a/w");
+    // With nothing to lose, the stream ends, so that its client tries again.
+    await assert.rejects(watchStream(client).create("c/new"), /SHARD_UNAVAILABLE/);
+  });
+  await stream.receives("c/w");
+});
+
+scenario("a shard that is down stops only the renewals of its own keys on a stream", async () => {
+  using client = grpc(1);
+  using json = gateway(1);
+  const [healthy, affected] = [await grant(), await grant()];
+  await json.call("kv/put", { key: base64("b/leased"), lease: `${healthy}` });
+  await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
+  await whileDown(2, async () => {
+    const stream = client.open("LeaseKeepAlive");
+    for (const ID of [healthy, affected, healthy]) stream.send({ ID });
+    const renewed = [await stream.next(), await stream.next()];
+    assert.deepEqual(
+      renewed.map((one) => one?.TTL && one.ID),
+      [healthy, healthy],
+    );
+    const alone = client.call("LeaseKeepAlive", { ID: affected });
+    await assert.rejects(alone, new RegExp(`${UNAVAILABLE}: .*SHARD_UNAVAILABLE`));
+  });
+});
+
+scenario("a contender that leaves while its shard is down doesn't keep the lock", async () => {
+  const contender = async () => ({
+    name: Buffer.from("c/lock"),
+    lease: await grant(),
+    value: Buffer.alloc(0),
+  });
+  const queueHas = (count: number) =>
+    eventually(
+      `the queue has ${count} keys`,
+      async () =>
+        (await Array.fromAsync(store.via(1).list({ prefix: "c/lock/" }))).length === count,
+    );
+  using client = grpc(1);
+  await client.call("Campaign", await contender());
+  using leaving = grpc(1);
+  leaving
+    .open("Campaign")
+    .send(await contender())
+    .end();
+  await queueHas(2);
+  await whileDown(2, async () => {
+    await assert.rejects(store.via(1).get("c/k"), { code: "SHARD_UNAVAILABLE" });
+    leaving[Symbol.dispose]();
+  });
+  await queueHas(1);
+});
