@@ -4,12 +4,15 @@
  */
 import assert from "node:assert/strict";
 import { loadKeyRing, ValueCipher } from "../../node/src/crypto/index.ts";
-import { decodeCommand, type KvRecord } from "../../node/src/kv/index.ts";
+import { type Command, decodeCommand, type KvRecord } from "../../node/src/kv/index.ts";
+import { StateMachine } from "../../node/src/mvcc/state-machine.ts";
 import type { Entry } from "../../node/src/raft/index.ts";
 import { readMember } from "../../node/src/storage/data-dir/member-files.ts";
 import { realFiles } from "../../node/src/storage/files.ts";
 import { entriesIn } from "../../node/src/storage/log/entry-block.ts";
 import { SegmentedLog } from "../../node/src/storage/log/log.ts";
+import { MemoryEngine } from "../../node/testing/mvcc/memory-engine.ts";
+import { readerOf } from "../../node/testing/mvcc/state.ts";
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
 import { Model } from "../simulation/checks/model.test-kit.ts";
 
@@ -56,7 +59,9 @@ class Translator {
       case "delete":
       case "batch":
       case "transaction":
-        return this.#model.revision === revision ? null : this.#transaction();
+        return this.#model.revision === revision
+          ? null
+          : toTransaction(this.#model.latestChanges, this.#cipher);
       case "grantLease":
         return { Type: "leaseGrant", LeaseGrant: { LeaseID: Number(applied.lease) } };
       case "revokeLease":
@@ -68,22 +73,20 @@ class Translator {
         return null;
     }
   }
+}
 
-  /** The changes of the latest revision. */
-  #transaction(): object {
-    const success = this.#model.latestChanges.map(({ key, record }) =>
-      record === undefined
-        ? { Type: "delete-operation", Delete: { Key: nameOf(key) } }
-        : { Type: "put-operation", Put: this.#put(key, record) },
-    );
-    return { Type: "txn", Txn: { OperationsOnSuccess: success } };
-  }
-
-  #put(key: Uint8Array, { value, lease }: KvRecord): object {
-    const text = nameOf(this.#cipher.open(key, value));
+function toTransaction(changes: Model["latestChanges"], cipher: ValueCipher): object {
+  const toPut = (key: Uint8Array, { value, lease }: KvRecord): object => {
+    const text = nameOf(cipher.open(key, value));
     assert.ok(text.length <= VALUE_LENGTH_MAX, `the value ${text} is too long`);
     return { Key: nameOf(key), Value: { Value: text }, LeaseID: Number(lease) };
-  }
+  };
+  const success = changes.map(({ key, record }) =>
+    record === undefined
+      ? { Type: "delete-operation", Delete: { Key: nameOf(key) } }
+      : { Type: "put-operation", Put: toPut(key, record) },
+  );
+  return { Type: "txn", Txn: { OperationsOnSuccess: success } };
 }
 
 /** In order. @param node has stopped, and had applied everything */
@@ -93,4 +96,52 @@ export function readAppliedCommands(node: TestNode): readonly object[] {
     if (entry.type !== "command") return [];
     return translator.translate(entry) ?? [];
   });
+}
+
+function leaseEndedBy(command: Command): bigint | null {
+  const step = command.type === "shard" ? command.step : command;
+  return step.type === "revokeLease" || step.type === "endGuest" ? step.lease : null;
+}
+
+/** The reference model has no shards, so this replays a shard's log on the real state machine. */
+function* replayShard(node: TestNode): Generator<{ revision: number; request: object }> {
+  const cipher = new ValueCipher(loadKeyRing(node.keyRing).ring);
+  const engine = new MemoryEngine();
+  const state = StateMachine.open(engine);
+  for (const entry of readLog(node)) {
+    const before = state.summary.revision;
+    state.apply([entry], 0);
+    if (entry.type !== "command") continue;
+    const outer = decodeCommand(entry.data).command;
+    const command = outer.type === "idempotent" ? outer.command : outer;
+    if (command.type === "grantLease") {
+      // It has no revision, and only needs to precede its keys.
+      const request = { Type: "leaseGrant", LeaseGrant: { LeaseID: Number(command.lease) } };
+      yield { revision: 0, request };
+    }
+    const { revision } = state.summary;
+    if (revision === before) continue;
+    const reader = readerOf(engine);
+    const result = reader.events({ revision, sub: 0 }, 2 ** 20);
+    assert.ok(result.type === "events");
+    const changes = result.events.map(({ key }) => {
+      const read = reader.getAt(key, revision);
+      return { key, record: read.type === "found" ? read.record : undefined };
+    });
+    if (changes.length === 0) continue;
+    const lease = leaseEndedBy(command);
+    const revocation = { Type: "leaseRevoke", LeaseRevoke: { LeaseID: Number(lease) } };
+    yield { revision, request: lease === null ? toTransaction(changes, cipher) : revocation };
+  }
+}
+
+/** Merges the logs of one node of each shard. `revisions` are those that changed a key. */
+export function readShardedCommands(nodes: readonly TestNode[]): {
+  readonly applied: readonly object[];
+  readonly revisions: readonly number[];
+} {
+  const all = nodes.flatMap((node) => [...replayShard(node)]);
+  all.sort((one, other) => one.revision - other.revision);
+  const revisions = all.map(({ revision }) => revision).filter((revision) => revision > 0);
+  return { applied: all.map(({ request }) => request), revisions };
 }

@@ -6,16 +6,26 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout } from "node:timers/promises";
+import { seed } from "../budget.test-kit.ts";
 import { TestCluster } from "../integration/harness/cluster.test-kit.ts";
+import { ConstantMoves } from "../integration/harness/constant-moves.test-kit.ts";
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
+import { ShardedStore } from "../integration/harness/sharded-store.test-kit.ts";
 import { FaultNetwork } from "../integration/linearizability/fault-network.test-kit.ts";
-import { readAppliedCommands } from "./applied-commands.ts";
+import { Random } from "../simulation/random.test-kit.ts";
+import { readAppliedCommands, readShardedCommands } from "./applied-commands.ts";
 import { tokenFor } from "./stores.ts";
 
 /** Longer than an election takes. */
 const FAULT_MS = 3_000;
 
-type Fault = (store: RobustnessStore, node: TestNode) => Promise<void>;
+/** Moves under traffic before a fault, and again after it. */
+const MOVES = 3;
+
+type Fault = (
+  site: { readonly cluster: TestCluster; readonly network: FaultNetwork },
+  node: TestNode,
+) => Promise<void>;
 
 const kill: Fault = async ({ cluster }, node) => {
   await node.kill();
@@ -51,45 +61,71 @@ const killAll: Fault = async ({ cluster }) => {
 const faults: Readonly<Record<string, Fault>> = { kill, pause, cutOff, killAll };
 
 class RobustnessStore {
-  readonly network: FaultNetwork = new FaultNetwork();
-  readonly cluster: TestCluster = new TestCluster({
-    servesEtcd: true,
-    network: this.network,
+  /** One for each shard. */
+  readonly clusters: readonly TestCluster[];
+  readonly #network = new FaultNetwork();
+  readonly #store: TestCluster | ShardedStore;
+  readonly #random: Random;
+  #moves: ConstantMoves | null = null;
+
+  constructor(shards: number, random: Random) {
     // The judges need every command that there was.
-    settings: {
-      log: { snapshotCatchupEntries: 10_000_000, snapshotCatchupEntriesMax: 10_000_000 },
-    },
-  });
+    const log = { snapshotCatchupEntries: 10_000_000, snapshotCatchupEntriesMax: 10_000_000 };
+    const options = { servesEtcd: true, network: this.#network, settings: { log } };
+    this.#store = shards === 1 ? new TestCluster(options) : new ShardedStore(shards, options);
+    this.clusters = this.#store instanceof ShardedStore ? this.#store.shards : [this.#store];
+    this.#random = random;
+  }
+
+  async form(): Promise<object> {
+    const store = this.#store;
+    await store.form();
+    if (store instanceof ShardedStore) {
+      await store.configure();
+      this.#moves = new ConstantMoves(store, ["/"], this.#random.fork("moves"));
+    }
+    const token = await tokenFor(store instanceof ShardedStore ? store.shard(0) : store);
+    return { endpoints: store.nodes.map(({ etcdAddress }) => etcdAddress), token };
+  }
 
   /** To the node that leads, since that is the worst one to lose. */
   async inflict(fault: Fault): Promise<void> {
-    await fault(this, await this.cluster.leader());
-    await this.cluster.leader();
+    const cluster = this.#random.pick(this.clusters);
+    await this.#moves?.progresses(MOVES);
+    await fault({ cluster, network: this.#network }, await cluster.leader());
+    await cluster.leader();
+    await this.#moves?.progresses(MOVES);
   }
 
   /** Ends the store. */
-  async end(): Promise<readonly object[]> {
-    const leader = await this.cluster.leader();
-    this.cluster.assertNoUnexpectedEnd();
-    await Promise.all(this.cluster.nodes.map((node) => node.terminate()));
-    const applied = readAppliedCommands(leader);
+  async end(): Promise<object> {
+    await this.#moves?.[Symbol.asyncDispose]();
+    const leaders = await Promise.all(this.clusters.map((cluster) => cluster.leader()));
+    for (const cluster of this.clusters) cluster.assertNoUnexpectedEnd();
+    await Promise.all(this.#store.nodes.map((node) => node.terminate()));
+    const account =
+      this.#moves === null
+        ? { applied: leaders.flatMap(readAppliedCommands) }
+        : { ...readShardedCommands(leaders), moves: this.#moves.finished };
     await this.destroy();
-    return applied;
+    return account;
   }
 
   async destroy(): Promise<void> {
-    await this.cluster.destroy();
-    this.network.close();
+    await this.#moves?.[Symbol.asyncDispose]();
+    await this.#store.destroy();
+    this.#network.close();
   }
 }
 
 export class RobustnessStores {
+  readonly #random = new Random(seed);
   #store: RobustnessStore | null = null;
   readonly #server = createServer((request, response) => {
     this.#respond(request).then(
       (reply) => response.end(JSON.stringify(reply)),
       (error: unknown) => {
-        this.#store?.cluster.showLogs();
+        for (const cluster of this.#store?.clusters ?? []) cluster.showLogs();
         response.writeHead(500).end(String(error));
       },
     );
@@ -110,12 +146,13 @@ export class RobustnessStores {
   }
 
   async #respond({ url = "" }: IncomingMessage): Promise<object> {
-    if (url === "/new") return await this.#begin();
+    if (url.startsWith("/new/")) return await this.#begin(Number(url.replace("/new/", "")));
     const store = this.#store;
     if (store === null) throw new Error("there is no store yet");
     if (url === "/end") {
+      const account = await store.end();
       this.#store = null;
-      return await store.end();
+      return account;
     }
     const fault = faults[url.replace("/fault/", "")];
     if (fault === undefined) throw new Error(`there is no fault ${url}`);
@@ -123,13 +160,9 @@ export class RobustnessStores {
     return {};
   }
 
-  async #begin(): Promise<object> {
+  async #begin(shards: number): Promise<object> {
     await this.#store?.destroy();
-    const store = new RobustnessStore();
-    this.#store = store;
-    await store.cluster.form();
-    const { cluster } = store;
-    const endpoints = cluster.nodes.map(({ etcdAddress }) => etcdAddress);
-    return { endpoints, token: await tokenFor(cluster) };
+    this.#store = new RobustnessStore(shards, this.#random);
+    return await this.#store.form();
   }
 }

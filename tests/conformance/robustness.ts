@@ -10,25 +10,39 @@ const VERSION = "v3.7.4";
 
 export const robustnessSuite: string = `${MODULE}/robustness ${VERSION}`;
 
-/** Its clients show no token: in this copy, they get one. */
-function copyWithToken(directory: string): void {
+const SOURCES = ["robustness_test.go", "ranks_test.go"];
+const PATCHES = [
+  // Its clients need a token.
+  ["client/client.go", '\t"fmt"\n', '\t"fmt"\n\t"os"\n'],
+  ["client/client.go", "clientv3.Config{\n", '$&\t\tToken: os.Getenv("STORE_TOKEN"),\n'],
+  // All keys are in the partition "/".
+  ["traffic/traffic.go", '"key"', '"/key"'],
+  ["traffic/traffic.go", '"tombstone"', '"/tombstone"'],
+  ["traffic/kubernetes.go", '"compact_rev_key"', '"/compact_rev_key"'],
+  // A move raises an empty store's revision. The validation repeats this check after renumbering.
+  ["traffic/traffic.go", "resp.Header.Revision != 1", "resp.Count != 0"],
+] as const;
+
+function copyPatched(directory: string): void {
   rmSync(directory, { recursive: true, force: true });
   cpSync(fetchModule(MODULE, VERSION), directory, { recursive: true });
   execFileSync("chmod", ["-R", "u+w", directory]);
-  const path = join(directory, "robustness/client/client.go");
-  const patched = readFileSync(path, "utf8")
-    .replace('\t"fmt"\n', '\t"fmt"\n\t"os"\n')
-    .replace("clientv3.Config{\n", 'clientv3.Config{\n\t\tToken: os.Getenv("STORE_TOKEN"),\n');
-  writeFileSync(path, patched);
+  for (const [file, original, replacement] of PATCHES) {
+    const path = join(directory, "robustness", file);
+    const text = readFileSync(path, "utf8");
+    if (!text.includes(original)) throw new Error(`${file} no longer has ${original}`);
+    writeFileSync(path, text.replaceAll(original, replacement));
+  }
 }
 
 function build(): string {
-  const test = join(import.meta.dirname, "robustness_test.go");
-  return buildOnce(`robustness-${VERSION}`, readFileSync(test, "utf8"), (program) => {
+  const sources = SOURCES.map((name) => readFileSync(join(import.meta.dirname, name), "utf8"));
+  return buildOnce(`robustness-${VERSION}`, JSON.stringify([sources, PATCHES]), (program) => {
     const directory = join(cache, "robustness");
     mkdirSync(directory, { recursive: true });
-    copyFileSync(test, join(directory, "robustness_test.go"));
-    copyWithToken(join(directory, "etcd-tests"));
+    for (const name of SOURCES)
+      copyFileSync(join(import.meta.dirname, name), join(directory, name));
+    copyPatched(join(directory, "etcd-tests"));
     const needs = `require ${MODULE} ${VERSION}\n\nreplace ${MODULE} => ./etcd-tests`;
     writeFileSync(join(directory, "go.mod"), `module robustness\n\ngo 1.26\n\n${needs}\n`);
     go(["mod", "tidy"], directory);

@@ -45,12 +45,30 @@ var workloads = []struct {
 
 var faults = []string{"kill", "pause", "cutOff", "killAll"}
 
-func TestRobustness(t *testing.T) {
+func TestRobustness(t *testing.T) { runAll(t, 1) }
+
+// TestMovingPartition has all keys in one partition, which moves back and forth between two shards.
+func TestMovingPartition(t *testing.T) {
+	// A write may have to wait for a move, and twice as many nodes share the machine.
+	timeout, keyValue := traffic.RequestTimeout, load.KeyValue
+	defer func() { traffic.RequestTimeout, load.KeyValue = timeout, keyValue }()
+	traffic.RequestTimeout, load.KeyValue = time.Second, &traffic.KeyValueVeryLow
+	runAll(t, 2)
+}
+
+func runAll(t *testing.T, shards int) {
 	for _, workload := range workloads {
 		for _, fault := range faults {
-			t.Run(workload.name+"/"+fault, func(t *testing.T) { run(t, workload.traffic, fault) })
+			t.Run(workload.name+"/"+fault, func(t *testing.T) {
+				run(t, workload.traffic, scenario{shards, fault})
+			})
 		}
 	}
+}
+
+type scenario struct {
+	shards int
+	fault  string
 }
 
 // ask sends a request to who has the stores, and reads the response into result.
@@ -78,12 +96,12 @@ type member struct {
 
 func (m member) EndpointsGRPC() []string { return []string{m.endpoint} }
 
-func run(t *testing.T, workload traffic.Traffic, fault string) {
+func run(t *testing.T, workload traffic.Traffic, s scenario) {
 	var store struct {
 		Endpoints []string
 		Token     string
 	}
-	if err := ask("/new", &store); err != nil {
+	if err := ask(fmt.Sprintf("/new/%d", s.shards), &store); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("STORE_TOKEN", store.Token)
@@ -91,13 +109,20 @@ func run(t *testing.T, workload traffic.Traffic, fault string) {
 	for _, endpoint := range store.Endpoints {
 		cluster.Procs = append(cluster.Procs, member{endpoint: endpoint})
 	}
-	reports := simulate(t, cluster, workload, fault)
-	var applied []model.EtcdRequest
-	if err := ask("/end", &applied); err != nil {
+	reports := simulate(t, cluster, workload, s.fault)
+	var end struct {
+		Applied   []model.EtcdRequest
+		Revisions ranks
+		Moves     int
+	}
+	if err := ask("/end", &end); err != nil {
 		t.Fatal(err)
 	}
+	if s.shards > 1 {
+		end.Revisions.renumber(reports)
+	}
 	config := validate.Config{ExpectRevisionUnique: workload.ExpectUniqueRevision()}
-	result := validate.ValidateAndReturnVisualize(zap.NewNop(), config, reports, applied, 5*time.Minute)
+	result := validate.ValidateAndReturnVisualize(zap.NewNop(), config, reports, end.Applied, 5*time.Minute)
 	if err := result.Error(); err != nil {
 		t.Error(err)
 		save(t, reports)
@@ -106,7 +131,7 @@ func run(t *testing.T, workload traffic.Traffic, fault string) {
 	for _, one := range reports {
 		requests += len(one.KeyValue)
 	}
-	t.Logf("%d requests, %d applied commands", requests, len(applied))
+	t.Logf("%d requests, %d applied commands, %d moves", requests, len(end.Applied), end.Moves)
 }
 
 // simulate has clients write, read and watch while something breaks. It returns what they have seen.
@@ -136,7 +161,7 @@ func simulate(t *testing.T, cluster *e2e.EtcdProcessCluster, workload traffic.Tr
 	group.Go(func() error {
 		defer close(lastRevision)
 		reports := traffic.SimulateTraffic(ctx, t, zap.NewNop(), cluster, load, workload, injected, clients)
-		lastRevision <- report.OperationsMaxRevision(reports)
+		lastRevision <- finalRevision(reports)
 		return nil
 	})
 	group.Go(func() error {
@@ -151,6 +176,20 @@ func simulate(t *testing.T, cluster *e2e.EtcdProcessCluster, workload traffic.Tr
 		t.Error(err)
 	}
 	return slices.Concat(clients.Reports(), watchers.Reports())
+}
+
+// finalRevision returns that of the put that ends the traffic. Another shard's may be higher.
+func finalRevision(reports []report.ClientReport) (revision int64) {
+	var latest int64
+	for _, one := range reports {
+		for _, operation := range one.KeyValue {
+			if operation.Call > latest {
+				latest = operation.Call
+				revision = operation.Output.(model.MaybeEtcdResponse).Revision
+			}
+		}
+	}
+	return revision
 }
 
 // save keeps what the clients have seen, for whoever looks into a failure.

@@ -12,8 +12,11 @@ import { eventually, pause } from "../harness/polling.test-kit.ts";
 import type { LinkState } from "./fault-network.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 
-export interface Scene {
-  readonly site: Site;
+/** All that a fault needs unless it's about disks. It can also be one shard of a store. */
+export type PlainSite = Pick<Site, "cluster" | "network" | "productClient">;
+
+export interface Scene<Where = PlainSite> {
+  readonly site: Where;
   readonly random: Random;
   /** Writes completed so far. */
   readonly written: () => number;
@@ -21,7 +24,7 @@ export interface Scene {
   readonly baseRevision: number;
 }
 
-export type Fault = (scene: Scene) => Promise<void>;
+export type Fault<Where = Site> = (scene: Scene<Where>) => Promise<void>;
 
 /** Kept by the leader for followers that lag (site.test-kit.ts), and a margin. */
 const ENTRIES_FOR_A_SNAPSHOT = 800;
@@ -85,15 +88,15 @@ async function held(
   network.heal();
 }
 
-function linksFrom(site: Site, node: TestNode): (readonly [TestNode, TestNode])[] {
+function linksFrom(site: PlainSite, node: TestNode): (readonly [TestNode, TestNode])[] {
   return site.cluster.others(node).map((other) => [node, other] as const);
 }
 
-function linksTo(site: Site, node: TestNode): (readonly [TestNode, TestNode])[] {
+function linksTo(site: PlainSite, node: TestNode): (readonly [TestNode, TestNode])[] {
   return site.cluster.others(node).map((other) => [other, node] as const);
 }
 
-function allLinks(site: Site): (readonly [TestNode, TestNode])[] {
+function allLinks(site: PlainSite): (readonly [TestNode, TestNode])[] {
   return site.cluster.nodes.flatMap((node) => linksFrom(site, node));
 }
 
@@ -213,14 +216,14 @@ async function compacted(scene: Scene): Promise<void> {
   await compacting;
 }
 
-async function stalled(scene: Scene): Promise<void> {
+async function stalled(scene: Scene<Site>): Promise<void> {
   const disk = scene.site.diskOf(some(scene));
   await disk.freeze();
   await lasts(scene);
   await disk.thaw();
 }
 
-async function slowed(scene: Scene): Promise<void> {
+async function slowed(scene: Scene<Site>): Promise<void> {
   const disk = scene.site.diskOf(some(scene));
   for (let i = scene.random.integer(5, 12); i > 0; i -= 1) {
     await disk.freeze();
@@ -240,7 +243,7 @@ async function tolerate(task: () => Promise<unknown>): Promise<void> {
 }
 
 /** Faults that any machine can play. */
-export const plainFaults: Readonly<Record<string, Fault>> = {
+export const plainFaults: Readonly<Record<string, Fault<PlainSite>>> = {
   "kill -9 of a node": (scene) => killed(scene, [some(scene)]),
   "kill -9 of the leader": async (scene) => killed(scene, [await leaderOf(scene)]),
   "kill -9 of all": (scene) => killed(scene, scene.site.cluster.nodes),

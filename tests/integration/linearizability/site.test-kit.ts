@@ -28,7 +28,7 @@ const DAY_SECONDS = 86_400;
  * small that RocksDB begins another log of its own every few hundred writes: a power cut may then
  * lose the end of one and not the next. What is durable when is as it ships.
  */
-const settings: Settings = {
+export const settings: Settings = {
   // The default. Most faults last long enough for an election, and extra elections do no harm.
   raft: { electionTimeoutMs: 700 },
   storage: { writeBufferBytes: 1_048_576 },

@@ -1,0 +1,100 @@
+package robustness
+
+import (
+	"slices"
+
+	"github.com/anishathalye/porcupine"
+	"go.etcd.io/etcd/tests/v3/robustness/model"
+	"go.etcd.io/etcd/tests/v3/robustness/report"
+)
+
+// ranks has the revisions of a partition's writes, in order. In a sharded store they have gaps, but
+// etcd's model counts from 1. Renumbering keeps the order of each revision relative to every write.
+type ranks []int64
+
+// ofState returns the number of the last write at or before a revision.
+func (r ranks) ofState(revision int64) int64 {
+	if revision <= 0 {
+		return revision
+	}
+	writes, _ := slices.BinarySearch(r, revision+1)
+	return int64(writes) + 1
+}
+
+// ofWrite returns the number of a write. Any other revision gets one that matches nothing.
+func (r ranks) ofWrite(revision int64) int64 {
+	if _, found := slices.BinarySearch(r, revision); !found {
+		return -revision
+	}
+	return r.ofState(revision)
+}
+
+// renumber changes the reports in place. It drops compactions: they reach the shards one by one,
+// and two that succeed can have the same number.
+func (r ranks) renumber(reports []report.ClientReport) {
+	for i := range reports {
+		one := &reports[i]
+		one.KeyValue = slices.DeleteFunc(one.KeyValue, func(operation porcupine.Operation) bool {
+			return operation.Input.(model.EtcdRequest).Type == model.Compact
+		})
+		for j := range one.KeyValue {
+			operation := &one.KeyValue[j]
+			r.renumberRequest(operation.Input.(model.EtcdRequest))
+			operation.Output = r.renumberResponse(operation.Output.(model.MaybeEtcdResponse))
+		}
+		for j := range one.Watch {
+			r.renumberWatch(&one.Watch[j])
+		}
+	}
+}
+
+func (r ranks) renumberRequest(request model.EtcdRequest) {
+	if request.Range != nil {
+		request.Range.Revision = r.ofState(request.Range.Revision)
+	}
+	if request.Txn != nil {
+		for i, condition := range request.Txn.Conditions {
+			request.Txn.Conditions[i].ExpectedRevision = r.ofWrite(condition.ExpectedRevision)
+		}
+	}
+}
+
+func (r ranks) renumberResponse(response model.MaybeEtcdResponse) model.MaybeEtcdResponse {
+	// These name no key, so their header isn't about the partition. They must still take effect.
+	if response.LeaseGrant != nil || response.LeaseRevoke != nil {
+		return model.MaybeEtcdResponse{Persisted: true}
+	}
+	response.Revision = r.ofState(response.Revision)
+	if response.Range != nil {
+		r.renumberKeys(response.Range.KVs)
+	}
+	if response.Txn != nil {
+		for _, result := range response.Txn.Results {
+			r.renumberKeys(result.KVs)
+		}
+	}
+	return response
+}
+
+func (r ranks) renumberKeys(keys []model.KeyValue) {
+	for i := range keys {
+		keys[i].ModRevision = r.ofWrite(keys[i].ModRevision)
+	}
+}
+
+func (r ranks) renumberWatch(watch *model.WatchOperation) {
+	if start := watch.Request.Revision; start > 0 {
+		watch.Request.Revision = r.ofState(start-1) + 1
+	}
+	for i := range watch.Responses {
+		response := &watch.Responses[i]
+		response.Revision = r.ofState(response.Revision)
+		for j := range response.Events {
+			event := &response.Events[j]
+			event.Revision = r.ofWrite(event.Revision)
+			if event.PrevValue != nil {
+				event.PrevValue.ModRevision = r.ofWrite(event.PrevValue.ModRevision)
+			}
+		}
+	}
+}

@@ -1,0 +1,75 @@
+/** Keeps moving ranges between the shards of a store, also while its nodes fail. */
+import { KVClientError, type KVStoreClient } from "@kvcluster/client";
+import type { MoveStatus } from "@kvcluster/protocol";
+import type { Random } from "../../simulation/random.test-kit.ts";
+import { eventually, pause } from "./polling.test-kit.ts";
+import type { ShardedStore } from "./sharded-store.test-kit.ts";
+
+const POLL_MS = 100;
+const CALL = { timeoutMs: 3_000 } as const;
+
+export class ConstantMoves implements AsyncDisposable {
+  /** The moves that were seen to finish. */
+  finished = 0;
+  /** The running move, or else the last one. */
+  latest: MoveStatus | null = null;
+  readonly #client: KVStoreClient;
+  readonly #prefixes: readonly string[];
+  readonly #random: Random;
+  readonly #running: Promise<void>;
+  #requests = 0;
+  #lastEnded: number | null = null;
+  #isStopping = false;
+
+  /** @param prefixes they take turns, each to a random other shard */
+  constructor(store: ShardedStore, prefixes: readonly string[], random: Random) {
+    this.#client = store.client();
+    this.#prefixes = prefixes;
+    this.#random = random;
+    this.#running = this.#run();
+    // Reported by `progresses`, and at the end.
+    this.#running.catch(() => undefined);
+  }
+
+  /** Waits until this many more moves have finished. */
+  async progresses(moves: number): Promise<void> {
+    for (let left = moves; left > 0; left -= 1) {
+      const before = this.finished;
+      const next = eventually("a move finishes", () => this.#isStopping || this.finished > before);
+      await Promise.race([this.#running, next]);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isStopping = true;
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isStopping) {
+      try {
+        await this.#step();
+      } catch (error) {
+        if (!(error instanceof KVClientError) || error.code === "SHARDING_INVALID") throw error;
+      }
+      await pause(POLL_MS);
+    }
+  }
+
+  async #step(): Promise<void> {
+    const { admin } = this.#client;
+    const { settled, shards, ranges, move, lastMove } = await admin.shards(CALL);
+    const ended = lastMove?.id ?? 0;
+    this.#lastEnded ??= ended;
+    if (ended > this.#lastEnded && lastMove?.phase === "finished") this.finished += 1;
+    this.#lastEnded = Math.max(this.#lastEnded, ended);
+    this.latest = move ?? lastMove;
+    if (!settled) return;
+    const prefix = this.#prefixes[this.#requests % this.#prefixes.length] ?? "";
+    const owner = ranges.findLast(({ start }) => (start.key ?? "") <= prefix)?.shard;
+    const targets = shards.filter(({ number }) => number !== owner);
+    if (targets.length === 0) return;
+    await admin.moveRange({ prefix, shard: this.#random.pick(targets).number }, CALL);
+    this.#requests += 1;
+  }
+}
