@@ -13,7 +13,7 @@ export class ShardedStore {
   /** @param options of each shard */
   constructor(shards: number, options: ClusterOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
-      const sharding = { ...options.settings?.["sharding"], shard };
+      const sharding = { shard, ...options.settings?.["sharding"] };
       // All nodes dial each other at once, on one machine.
       const peers = { connectTimeoutMs: 10_000, ...options.settings?.["peers"] };
       const settings = { ...options.settings, sharding, peers };
