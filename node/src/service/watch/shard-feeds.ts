@@ -90,10 +90,13 @@ export class ShardFeeds {
    */
   async prepare(range: WatchedRange<Watch>, revision: number): Promise<void> {
     const { topology, reads } = this.#ports.shards;
-    const holders = topology.membersOf(topology.holders(intervalOf(range)));
+    const set = topology.holders(intervalOf(range));
+    const holders = topology.membersOf(set);
     if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
     if (!(await reads.exists(revision).catch(tolerate))) return;
     await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
+    // Their responses may have reported a release.
+    if (topology.holders(intervalOf(range)) !== set) await this.prepare(range, revision);
   }
 
   /** A revision with all acknowledged writes to these watches. null: a shard is down. */

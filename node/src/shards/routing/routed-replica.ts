@@ -131,13 +131,19 @@ export class RoutedReplica implements ReplicaPort {
   ): Promise<StateAge | null> {
     const { reads } = this.#router;
     const deadline = this.#topology.deadline(deadlineMs);
+    let floor = 0;
     const catchUp = async (shards: readonly ShardClient[]): Promise<StateAge | null> => {
+      // Only the last attempt counts: the new owner may still write below a former one's revision.
+      floor = 0;
       if (stale !== null && shards.length === 1) {
         return (await first(shards).call("boundAge", stale, deadline)) ?? "unknown";
       }
-      // A read at a revision must only learn of compactions.
-      if (revision !== null) await Promise.all(shards.map((one) => one.readBarrier(deadline)));
-      else this.#floor = Math.max(this.#floor, await reads.snapshot(shards, deadline));
+      if (revision === null) floor = await reads.snapshot(shards, deadline);
+      else {
+        // A read at a revision must only learn of compactions.
+        await Promise.all(shards.map((one) => one.readBarrier(deadline)));
+        floor = Math.min(...shards.map(({ position }) => position.revision));
+      }
       return stale === null ? null : 0;
     };
     const key = coversDirectory && revision === null ? this.#scope?.start : undefined;
@@ -148,6 +154,7 @@ export class RoutedReplica implements ReplicaPort {
         catchUp([...new Set([...shards, ...shardsOf(pieces)])]),
       );
     });
+    this.#floor = Math.max(this.#floor, floor);
     if (key !== undefined && this.#floor > 0) this.#isPinned = true;
     this.#checkScope();
     return age;
