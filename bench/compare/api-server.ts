@@ -7,7 +7,7 @@ import { request } from "node:https";
 import { dirname, join } from "node:path";
 import { waitFor } from "./running-system.ts";
 
-const START_MS = 60_000;
+const START_MS = 180_000;
 
 /** The common name of the API server's certificate is 127.0.0.1. */
 export const apiServerPolicies: string = JSON.stringify({

@@ -4,7 +4,7 @@ import type { KVStoreClient, KVStoreClientOptions } from "@kvcluster/client";
 import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
 import { type ClusterOptions, TestCluster } from "./cluster.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
-import { eventually } from "./polling.test-kit.ts";
+import { eventually, WAIT_MS } from "./polling.test-kit.ts";
 
 export class ShardedStore {
   /** By number. The nodes of shard 1 are `s1-node-1` and so on. */
@@ -73,7 +73,7 @@ export class ShardedStore {
       balance: false,
       retainMs: 0,
       ...request,
-    });
+    }, { timeoutMs: WAIT_MS });
     return await this.settled();
   }
 
