@@ -6,8 +6,10 @@ import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, sleep, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
-/** The longest pause of writes while the target is slow or down, unless elections take longer. */
+/** The first pause of writes while the target is slow or down, unless elections take longer. */
 const FREEZE_MS_MAX = 500;
+/** Each further freeze of a move may last twice as long. With slow commits, it would never finish. */
+const FREEZE_DOUBLINGS_MAX = 3;
 /** After a freeze that timed out, the range takes writes for this many times as long. */
 const THAWED_FACTOR = 4;
 /** How often an idle shard follows the revisions of the others. */
@@ -24,6 +26,8 @@ export class Mover {
   #frozen = { revision: 0, seenMs: 0 };
   /** As the target: the last freeze that this node has asked for. */
   #lastFreeze = { move: 0, atMs: 0 };
+  /** The freezes of the running move that this node has seen, and the latest one's revision. */
+  #freezes = { move: 0, count: 0, revision: 0 };
   #compaction = { revision: 0, seenMs: 0, forgotten: 0 };
 
   constructor(setup: ShardsSetup, topology: Topology) {
@@ -37,7 +41,8 @@ export class Mover {
     const nowMs = this.#setup.runtime.monotonicMs();
     const facts = this.#facts();
     const isFirst = this.#lastFreeze.move !== facts.own.begun;
-    const mayFreeze = isFirst || nowMs - this.#lastFreeze.atMs > THAWED_FACTOR * this.#freezeMs;
+    const thawedMs = THAWED_FACTOR * this.#freezeLimitMs(facts);
+    const mayFreeze = isFirst || nowMs - this.#lastFreeze.atMs > thawedMs;
     const action = nextTargetAction({ ...facts, revision: own.position.revision, mayFreeze });
     if (action === null) return false;
     if (action.type === "copy") return await this.#copy(action.incoming);
@@ -58,7 +63,7 @@ export class Mover {
     }
     const step = nextOwnStep({
       ...facts,
-      isFreezeOverdue: nowMs - this.#frozen.seenMs > this.#freezeMs,
+      isFreezeOverdue: nowMs - this.#frozen.seenMs > this.#freezeLimitMs(facts),
       forgottenRevision: this.#compaction.forgotten,
       // A minute early, so that the state machine agrees even if this clock is set back.
       nowMs: runtime.wallMs() - 60_000,
@@ -83,6 +88,17 @@ export class Mover {
     }
     await sleep(this.#setup.runtime, CLOCK_MS);
     return false;
+  }
+
+  /** Counts the freezes of the running move, and returns how long the latest one may last. */
+  #freezeLimitMs({ map: { move }, states }: Facts): number {
+    if (move === null) return this.#freezeMs;
+    if (move.id !== this.#freezes.move) this.#freezes = { move: move.id, count: 0, revision: 0 };
+    const revision = states[move.from]?.frozen?.revision ?? 0;
+    if (revision > this.#freezes.revision)
+      this.#freezes = { move: move.id, count: this.#freezes.count + 1, revision };
+    const doublings = Math.min(FREEZE_DOUBLINGS_MAX, Math.max(0, this.#freezes.count - 1));
+    return this.#freezeMs * 2 ** doublings;
   }
 
   #facts(): Facts {

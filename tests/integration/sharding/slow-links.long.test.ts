@@ -1,0 +1,22 @@
+/** Moves between shards that are far apart. */
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
+import { FaultNetwork } from "../linearizability/fault-network.test-kit.ts";
+
+const network = new FaultNetwork();
+const store = new ShardedStore(2, { nodes: 1, network });
+after(async () => {
+  await store.destroy();
+  network.close();
+});
+
+test("a move finishes even if its switch takes longer than the first freeze", () =>
+  store.check(async () => {
+    await store.form();
+    await store.configure();
+    await store.via(0).put("a/k", "value");
+    network.set("s1-node-1", "node-1", { type: "delayed", delayMs: 200 });
+    await store.move("a/", 1);
+    assert.equal((await store.via(1).get("a/k"))?.text(), "value");
+  }));
