@@ -41,7 +41,8 @@ watch cache, and this package doesn't run it against etcd either.`,
       `\`${robustnessSuite}\`: clients write, read, watch and compact as etcd's users do\n` +
       "and as Kubernetes does. Meanwhile the leader is killed, paused or cut off, or all nodes " +
       "are killed.\nThen etcd's judges compare what the clients have seen with the log of a node." +
-      "\n`TestMovingPartition` runs on two shards, [with some changes](../correctness.md#shards-of-real-processes).",
+      "\n`TestMovingPartition` runs on two shards, " +
+      "[with some changes](../correctness.md#shards-of-real-processes).",
     run: runRobustnessTests,
   },
   {

@@ -1,29 +1,32 @@
 /** Keeps moving ranges between the shards of a store, also while its nodes fail. */
+import assert from "node:assert/strict";
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type { MoveStatus } from "@kvcluster/protocol";
 import type { Random } from "../../simulation/random.test-kit.ts";
 import { eventually, pause } from "./polling.test-kit.ts";
 import type { ShardedStore } from "./sharded-store.test-kit.ts";
 
-const POLL_MS = 100;
-const CALL = { timeoutMs: 3_000 } as const;
+const POLL_MS = 200;
+/** On a busy machine, a move may need several freezes. */
+const MOVE = { withinMs: 180_000 } as const;
 
 export class ConstantMoves implements AsyncDisposable {
   /** The moves that were seen to finish. */
   finished = 0;
   /** The running move, or else the last one. */
   latest: MoveStatus | null = null;
-  readonly #client: KVStoreClient;
+  readonly #clients: readonly KVStoreClient[];
   readonly #prefixes: readonly string[];
   readonly #random: Random;
   readonly #running: Promise<void>;
+  #lastError = "";
   #requests = 0;
   #lastEnded: number | null = null;
   #isStopping = false;
 
   /** @param prefixes they take turns, each to a random other shard */
   constructor(store: ShardedStore, prefixes: readonly string[], random: Random) {
-    this.#client = store.client();
+    this.#clients = store.nodes.map((node) => store.shard(0).at(node));
     this.#prefixes = prefixes;
     this.#random = random;
     this.#running = this.#run();
@@ -35,7 +38,14 @@ export class ConstantMoves implements AsyncDisposable {
   async progresses(moves: number): Promise<void> {
     for (let left = moves; left > 0; left -= 1) {
       const before = this.finished;
-      const next = eventually("a move finishes", () => this.#isStopping || this.finished > before);
+      const next = eventually(
+        "a move finishes",
+        () => {
+          if (this.#isStopping || this.finished > before) return true;
+          return assert.fail(`the latest is ${JSON.stringify(this.latest)}. ${this.#lastError}`);
+        },
+        MOVE,
+      );
       await Promise.race([this.#running, next]);
     }
   }
@@ -51,14 +61,15 @@ export class ConstantMoves implements AsyncDisposable {
         await this.#step();
       } catch (error) {
         if (!(error instanceof KVClientError) || error.code === "SHARDING_INVALID") throw error;
+        this.#lastError = error.message;
       }
       await pause(POLL_MS);
     }
   }
 
   async #step(): Promise<void> {
-    const { admin } = this.#client;
-    const { settled, shards, ranges, move, lastMove } = await admin.shards(CALL);
+    const { admin } = this.#random.pick(this.#clients);
+    const { settled, shards, ranges, move, lastMove } = await admin.shards();
     const ended = lastMove?.id ?? 0;
     this.#lastEnded ??= ended;
     if (ended > this.#lastEnded && lastMove?.phase === "finished") this.finished += 1;
@@ -69,7 +80,7 @@ export class ConstantMoves implements AsyncDisposable {
     const owner = ranges.findLast(({ start }) => (start.key ?? "") <= prefix)?.shard;
     const targets = shards.filter(({ number }) => number !== owner);
     if (targets.length === 0) return;
-    await admin.moveRange({ prefix, shard: this.#random.pick(targets).number }, CALL);
+    await admin.moveRange({ prefix, shard: this.#random.pick(targets).number });
     this.#requests += 1;
   }
 }

@@ -67,13 +67,16 @@ export class ShardedStore {
     const shards = await Promise.all(
       Array.from({ length: count - 1 }, (_, at) => this.addressOf(at + 1)),
     );
-    await this.via(0).admin.configureShards({
-      prefixes: [""],
-      shards,
-      balance: false,
-      retainMs: 0,
-      ...request,
-    }, { timeoutMs: WAIT_MS });
+    await this.via(0).admin.configureShards(
+      {
+        prefixes: [""],
+        shards,
+        balance: false,
+        retainMs: 0,
+        ...request,
+      },
+      { timeoutMs: WAIT_MS },
+    );
     return await this.settled();
   }
 

@@ -271,7 +271,7 @@ export class Leases {
 
   /**
    * Returns the leases that the caller can't use, with their errors: LEASE_NOT_FOUND or FORBIDDEN.
-   * @param unchecked gets the leases whose keys are on a shard that is down. Without it, they throw.
+   * @param unchecked gets the leases whose keys are on a shard that is down. Else they throw.
    * @throws ReplicaError
    */
   async findDenied(

@@ -8,7 +8,7 @@ import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
 /** The first pause of writes while the target is slow or down, unless elections take longer. */
 const FREEZE_MS_MAX = 500;
-/** Each further freeze of a move may last twice as long. With slow commits, it would never finish. */
+/** Each further freeze of a move may last twice as long, so that slow shards can finish it. */
 const FREEZE_DOUBLINGS_MAX = 3;
 /** After a freeze that timed out, the range takes writes for this many times as long. */
 const THAWED_FACTOR = 4;
