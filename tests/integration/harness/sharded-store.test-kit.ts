@@ -4,7 +4,7 @@ import type { KVStoreClient, KVStoreClientOptions } from "@kvcluster/client";
 import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
 import { type ClusterOptions, TestCluster } from "./cluster.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
-import { eventually } from "./polling.test-kit.ts";
+import { eventually, WAIT_MS } from "./polling.test-kit.ts";
 
 export class ShardedStore {
   /** By number. The nodes of shard 1 are `s1-node-1` and so on. */
@@ -14,7 +14,9 @@ export class ShardedStore {
   constructor(shards: number, options: ClusterOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
       const sharding = { shard, ...options.settings?.["sharding"] };
-      const settings = { ...options.settings, sharding };
+      // All nodes dial each other at once, on one machine.
+      const peers = { connectTimeoutMs: 10_000, ...options.settings?.["peers"] };
+      const settings = { ...options.settings, sharding, peers };
       const [home] = this.shards;
       this.shards.push(
         new TestCluster({
@@ -65,13 +67,16 @@ export class ShardedStore {
     const shards = await Promise.all(
       Array.from({ length: count - 1 }, (_, at) => this.addressOf(at + 1)),
     );
-    await this.via(0).admin.configureShards({
-      prefixes: [""],
-      shards,
-      balance: false,
-      retainMs: 0,
-      ...request,
-    });
+    await this.via(0).admin.configureShards(
+      {
+        prefixes: [""],
+        shards,
+        balance: false,
+        retainMs: 0,
+        ...request,
+      },
+      { timeoutMs: WAIT_MS },
+    );
     return await this.settled();
   }
 
