@@ -4,9 +4,11 @@
  *   node tests/simulation/main.ts --seconds 60       new seeds for a minute
  *   node tests/simulation/main.ts --seed 7           one seed, with its trace when it fails
  *   node tests/simulation/main.ts --from 1 --count 50
+ *   node tests/simulation/main.ts --sharded          any of these, with three shards
  */
 import { parseArgs } from "node:util";
 import { describeFailure, replayCommand, Tally } from "./report.test-kit.ts";
+import { ShardedSimulation } from "./sharding/simulation.test-kit.ts";
 import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
 
@@ -16,6 +18,7 @@ interface Arguments {
   readonly from: number;
   readonly count: number;
   readonly events: number;
+  readonly isSharded: boolean;
   readonly keepGoing: boolean;
   /** One line for each seed. */
   readonly verbose: boolean;
@@ -30,6 +33,7 @@ function readArguments(): Arguments {
       count: { type: "string" },
       events: { type: "string", default: "120" },
       "keep-going": { type: "boolean", default: false },
+      sharded: { type: "boolean", default: false },
       verbose: { type: "boolean", default: false },
     },
   });
@@ -40,6 +44,7 @@ function readArguments(): Arguments {
     from: values.from === undefined ? fresh : Number(values.from),
     count: values.count === undefined ? Number.POSITIVE_INFINITY : Number(values.count),
     events: Number(values.events),
+    isSharded: values.sharded,
     keepGoing: values["keep-going"],
     verbose: values.verbose,
   };
@@ -52,13 +57,17 @@ function describeRun({ seed, steps, simulatedUs, traceHash }: Outcome): string {
   );
 }
 
-async function playOne(system: System, seed: number, events: number): Promise<number> {
+function play(system: System, seed: number, { isSharded }: Arguments): Promise<Outcome> {
+  return new (isSharded ? ShardedSimulation : Simulation)(system, seed).run();
+}
+
+async function playOne(system: System, seed: number, wanted: Arguments): Promise<number> {
   const tally = new Tally();
-  const outcome = await new Simulation(system, seed).run();
+  const outcome = await play(system, seed, wanted);
   tally.add(outcome);
   console.log(tally.report());
   console.log(`trace hash ${outcome.traceHash.toString(16)}`);
-  console.log(describeFailure(outcome, events));
+  console.log(describeFailure(outcome, wanted.events));
   return outcome.violation === null ? 0 : 1;
 }
 
@@ -66,7 +75,7 @@ async function playMany(system: System, wanted: Arguments): Promise<number> {
   const tally = new Tally();
   for (let seed = wanted.from; seed < wanted.from + wanted.count; seed += 1) {
     if (tally.elapsedS >= wanted.seconds) break;
-    const outcome = await new Simulation(system, seed).run();
+    const outcome = await play(system, seed, wanted);
     tally.add(outcome);
     if (wanted.verbose) console.log(describeRun(outcome));
     if (outcome.violation === null) continue;
@@ -75,7 +84,7 @@ async function playMany(system: System, wanted: Arguments): Promise<number> {
     if (!wanted.keepGoing) break;
   }
   console.log(tally.report());
-  for (const seed of tally.failed) console.log(`failed: ${replayCommand(seed)}`);
+  for (const seed of tally.failed) console.log(`failed: ${replayCommand(seed, wanted.isSharded)}`);
   return tally.failed.length === 0 ? 0 : 1;
 }
 
@@ -84,4 +93,4 @@ const system = await loadSystem(shippedSource);
 process.exitCode =
   wanted.seed === null
     ? await playMany(system, wanted)
-    : await playOne(system, wanted.seed, wanted.events);
+    : await playOne(system, wanted.seed, wanted);

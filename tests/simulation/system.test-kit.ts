@@ -7,6 +7,7 @@ import { pathToFileURL } from "node:url";
 export type KvModule = typeof import("../../node/src/kv/index.ts");
 type RaftModule = typeof import("../../node/src/raft/index.ts");
 type ReplicaModule = typeof import("../../node/src/replica/index.ts");
+type ShardsModule = typeof import("../../node/src/shards/index.ts");
 type StorageModule = typeof import("../../node/testing/storage/simulated.ts");
 type PeerCodecModule = typeof import("../../node/src/transport/codec/peer-message.ts");
 type SegmentModule = typeof import("../../node/src/transport/codec/segment-writer.ts");
@@ -17,6 +18,7 @@ export interface System {
   readonly kv: KvModule;
   readonly raft: RaftModule;
   readonly replica: ReplicaModule;
+  readonly shards: ShardsModule;
   readonly storage: StorageModule;
   readonly codec: PeerCodec;
 }
@@ -32,6 +34,7 @@ export async function loadSystem(source: string): Promise<System> {
     kv: await load<KvModule>("kv/index.ts"),
     raft: await load<RaftModule>("raft/index.ts"),
     replica: await load<ReplicaModule>("replica/index.ts"),
+    shards: await load<ShardsModule>("shards/index.ts"),
     storage: await load<StorageModule>("../testing/storage/simulated.ts"),
     codec: {
       ...(await load<PeerCodecModule>("transport/codec/peer-message.ts")),

@@ -9,7 +9,7 @@ import type { Configuration, Entry, RaftStatus } from "../../../node/src/raft/in
 import type { StateSummary } from "../../../node/src/replica/index.ts";
 import type { System } from "../system.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
-import { Model } from "./model.test-kit.ts";
+import type { Model } from "./model.test-kit.ts";
 import { assertProperty } from "./violation.test-kit.ts";
 
 interface KnownEntry {
@@ -32,8 +32,11 @@ interface Milestone {
 
 const TERMS_MAX = 2 ** 20;
 
-export class CommittedLog {
-  readonly model: Model = new Model();
+/** What predicts the results and the stats of the members. */
+export type LogModel = Pick<Model, "apply" | "revision" | "compactRevision" | "keys">;
+
+export class CommittedLog<M extends LogModel = Model> {
+  readonly model: M;
   readonly #kv: System["kv"];
   readonly #raft: System["raft"];
   readonly #coverage: Coverage;
@@ -47,7 +50,8 @@ export class CommittedLog {
   ];
   readonly #proposals = new Map<string, number>();
 
-  constructor({ kv, raft }: Pick<System, "kv" | "raft">, coverage: Coverage) {
+  constructor({ kv, raft }: Pick<System, "kv" | "raft">, coverage: Coverage, model: M) {
+    this.model = model;
     this.#kv = kv;
     this.#raft = raft;
     this.#coverage = coverage;

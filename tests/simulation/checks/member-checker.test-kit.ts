@@ -4,18 +4,25 @@
  */
 import type { Entry, LogWrite, Message, NodeId, RaftStatus } from "../../../node/src/raft/index.ts";
 import type { Applied, Recovered, StateSummary } from "../../../node/src/replica/index.ts";
-import type { CommittedLog } from "./committed-log.test-kit.ts";
+import type { CommittedLog, LogModel } from "./committed-log.test-kit.ts";
 import type { Coverage } from "./coverage.test-kit.ts";
 import { LogMirror } from "./log-mirror.test-kit.ts";
 import { assertProperty } from "./violation.test-kit.ts";
 
 /** What all members share. */
-export interface ClusterFacts {
-  readonly log: CommittedLog;
+export interface ClusterFacts<M extends LogModel = LogModel> {
+  readonly log: CommittedLog<M>;
   readonly coverage: Coverage;
   readonly leaders: Map<number, NodeId>;
   /** By id, also of members that are gone for ever. */
   readonly watches: Map<NodeId, MemberChecker>;
+}
+
+/** A member keeps its checker across restarts. */
+export function checkerOf(facts: ClusterFacts, id: NodeId): MemberChecker {
+  const checker = facts.watches.get(id) ?? new MemberChecker(id, facts);
+  facts.watches.set(id, checker);
+  return checker;
 }
 
 export class MemberChecker {

@@ -13,3 +13,9 @@ export class Violation extends Error {
 export function assertProperty(holds: boolean, what: string, detail: () => string): asserts holds {
   if (!holds) throw new Violation(what, detail());
 }
+
+/** Any other error is one that nothing should have thrown. */
+export function toViolation(error: unknown): Violation {
+  if (error instanceof Violation) return error;
+  return new Violation("no surprise", (error instanceof Error && error.stack) || String(error));
+}

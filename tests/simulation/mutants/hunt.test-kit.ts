@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
 import { Simulation } from "../simulator/simulation.test-kit.ts";
 import { loadSystem } from "../system.test-kit.ts";
 import type { BySimulation, ByTests, Caught, Mutant } from "./mutant.test-kit.ts";
@@ -31,9 +32,10 @@ export async function assertCaught(t: TestContext, mutant: Mutant): Promise<void
 async function simulate(root: string, expected: BySimulation): Promise<Caught> {
   const system = await loadSystem(join(root, "node/src"));
   const first = expected.firstSeed ?? 1;
+  const Simulator = expected.isSharded ? ShardedSimulation : Simulation;
   let steps = 0;
   for (let seed = first; seed < first + expected.seedsMax; seed += 1) {
-    const { violation, ...run } = await new Simulation(system, seed, expected.scenario).run();
+    const { violation, ...run } = await new Simulator(system, seed, expected.scenario).run();
     steps += run.steps;
     if (violation === null) continue;
     const isExpected = expected.properties.includes(violation.property);

@@ -15,6 +15,8 @@ export interface Edit {
 /** The simulation plays seeds until it objects. */
 export interface BySimulation {
   readonly suite: "simulation";
+  /** It plays three shards instead of one cluster. */
+  readonly isSharded?: boolean;
   /** One of these properties must be violated within `seedsMax` seeds. */
   readonly properties: readonly string[];
   /** What the runs must play, beside what their seed draws. */

@@ -20,6 +20,7 @@ export interface DiskSetup {
   /** Mean time of one batch of writes, µs. */
   readonly diskUs: number;
   readonly segmentBytes: number;
+  readonly storage: Partial<StorageOptions>;
   readonly noticed: (text: string) => void;
 }
 
@@ -48,7 +49,7 @@ export class Disk {
     const { segmentBytes } = setup;
     const zeroFillBytes = Math.min(segmentBytes, 4096);
     this.#setup = setup;
-    this.#options = { ...SIMULATED_STORAGE, segmentBytes, zeroFillBytes };
+    this.#options = { ...SIMULATED_STORAGE, segmentBytes, zeroFillBytes, ...setup.storage };
     this.#disk = new SimulatedDisk(setup.random.next, this.#options);
   }
 

@@ -12,6 +12,8 @@ import {
   toIncarnation,
 } from "../../../node/src/raft/index.ts";
 import type { ReplicaOptions, StateReader, StateSummary } from "../../../node/src/replica/index.ts";
+import type { Shards } from "../../../node/src/shards/index.ts";
+import type { StorageOptions } from "../../../node/src/storage/options.ts";
 import { noKeys } from "../../../node/testing/replica/replica.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { MemberChecker } from "../checks/member-checker.test-kit.ts";
@@ -30,7 +32,7 @@ function toKey(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
-interface Found {
+export interface Found {
   readonly reader: StateReader;
   readonly summary: StateSummary;
   readonly who: string;
@@ -74,10 +76,14 @@ export interface MachineSetup {
   readonly coverage: Coverage;
   readonly options: Omit<ReplicaOptions, "origin">;
   readonly segmentBytes: number;
+  readonly storage?: Partial<StorageOptions>;
   readonly diskUs: number;
   readonly clockSkew: number;
   readonly wipedKeepTheirId: boolean;
-  readonly model: Model;
+  /** Checks what a process finds on an intact disk. */
+  readonly checkState: (found: Found, random: Random) => void;
+  /** Only in a sharded store. */
+  readonly createShards?: (nodeProcess: NodeProcess) => Shards;
   readonly watchOf: (id: NodeId) => MemberChecker;
   /** The run is over: a property is violated. */
   readonly violated: (violation: Violation) => void;
@@ -237,30 +243,33 @@ export class Machine {
   }
 
   #createDisk(): Disk {
-    const { system, queue, random, trace, diskUs, segmentBytes } = this.#setup;
+    const { system, queue, random, trace, diskUs, segmentBytes, storage = {} } = this.#setup;
     return new Disk({
       system,
       queue,
       random: random.fork(`disk ${queue.nowUs}`),
       diskUs,
       segmentBytes,
+      storage,
       noticed: (text) =>
         trace.record({ atUs: queue.nowUs, who: this.name, what: text, details: [] }),
     });
   }
 
   #open(nodeProcess: NodeProcess): void {
-    const { random, network, options, coverage, model } = this.#setup;
+    const { random, network, options, coverage } = this.#setup;
     const system = this.#system;
     const origin = random.integer(0, ORIGIN_MAX);
     const { storage, recovered } = this.#disk.open({ nodeProcess, origin, system });
     nodeProcess.watch.restarted(recovered, origin);
     const who = `node ${recovered.identity.nodeId}`;
     const found = { reader: storage.reader, summary: recovered.summary, who };
-    if (!this.hasRot) checkState(found, model, random.fork(`state ${nodeProcess.startedUs}`));
+    if (!this.hasRot) this.#setup.checkState(found, random.fork(`state ${nodeProcess.startedUs}`));
     coverage.count("states checked after a start");
     const transport = network.plugIn(nodeProcess);
+    const shards = this.#setup.createShards?.(nodeProcess);
     nodeProcess.replica = new system.replica.Replica({
+      ...(shards && { otherShards: shards }),
       options: { ...options, origin },
       recovered,
       storage: observeStorage(storage, { watch: nodeProcess.watch, coverage, network }),
@@ -270,7 +279,7 @@ export class Machine {
         onConfiguration: () => coverage.count("configurations seen"),
         onRemoved: () => coverage.count("removals learnt"),
         onDiverged: (divergence) => this.#diverged(divergence),
-        onApplied: () => undefined,
+        onApplied: () => shards?.onApplied(),
         onHashesDiffer: () => undefined,
         onPendingChanges: () => coverage.count("changes that wait for members"),
       },
@@ -279,6 +288,7 @@ export class Machine {
       takesValues: () => true,
     });
     nodeProcess.replica.start();
+    shards?.start();
   }
 
   /** No fault that is played changes a hash. */

@@ -21,7 +21,7 @@ export interface NemesisSetup {
   readonly machines: readonly Machine[];
   readonly network: Network;
   readonly administrator: Administrator;
-  readonly log: CommittedLog;
+  readonly log: Pick<CommittedLog, "configuration">;
   readonly scenario: Scenario;
 }
 

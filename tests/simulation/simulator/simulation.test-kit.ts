@@ -10,12 +10,17 @@ import { CommittedLog } from "../checks/committed-log.test-kit.ts";
 import { checkCalm, checkConvergence, describeLeaders } from "../checks/convergence.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
 import { History } from "../checks/history.test-kit.ts";
-import { type ClusterFacts, MemberChecker } from "../checks/member-checker.test-kit.ts";
-import { Violation } from "../checks/violation.test-kit.ts";
+import {
+  type ClusterFacts,
+  checkerOf,
+  type MemberChecker,
+} from "../checks/member-checker.test-kit.ts";
+import { Model } from "../checks/model.test-kit.ts";
+import { toViolation, Violation } from "../checks/violation.test-kit.ts";
 import { Random } from "../random.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
 import { Administrator } from "./administrator.test-kit.ts";
-import { Machine } from "./machine.test-kit.ts";
+import { checkState, Machine } from "./machine.test-kit.ts";
 import { Nemesis } from "./nemesis.test-kit.ts";
 import { Network } from "./network.test-kit.ts";
 import type { NodeProcess } from "./process.test-kit.ts";
@@ -25,6 +30,7 @@ import { Workload } from "./workload.test-kit.ts";
 
 export interface Outcome {
   readonly seed: number;
+  readonly isSharded: boolean;
   readonly violation: Violation | null;
   readonly steps: number;
   /** Played event by event. */
@@ -56,7 +62,7 @@ export class Simulation {
   readonly #trace = new Trace();
   readonly #coverage = new Coverage();
   readonly #random: Random;
-  readonly #facts: ClusterFacts;
+  readonly #facts: ClusterFacts<Model>;
   readonly #history: History;
   readonly #network: Network;
   readonly #machines: readonly Machine[];
@@ -76,7 +82,7 @@ export class Simulation {
     this.#releases = releases;
     this.#random = new Random(seed);
     this.#scenario = { ...drawScenario(this.#random.fork("scenario")), ...change };
-    const log = new CommittedLog(releases.at(-1) ?? system, this.#coverage);
+    const log = new CommittedLog(releases.at(-1) ?? system, this.#coverage, new Model());
     const watches = new Map<NodeId, MemberChecker>();
     this.#facts = { log, coverage: this.#coverage, leaders: new Map(), watches };
     this.#history = new History(log, this.#coverage, () => this.#queue.nowUs);
@@ -100,6 +106,7 @@ export class Simulation {
     }
     return {
       seed: this.#seed,
+      isSharded: false,
       violation: this.#violation,
       steps: this.#steps,
       simulatedUs: this.#queue.nowUs - this.#queue.leaptUs,
@@ -269,8 +276,8 @@ export class Simulation {
       diskUs,
       clockSkew,
       wipedKeepTheirId,
-      model: this.#facts.log.model,
-      watchOf: (id) => this.#watchOf(id),
+      checkState: (found, random) => checkState(found, this.#facts.log.model, random),
+      watchOf: (id) => checkerOf(this.#facts, id),
       violated: (violation) => {
         this.#violation ??= violation;
       },
@@ -308,17 +315,8 @@ export class Simulation {
     return { queue: this.#queue, coverage: this.#coverage, random: this.#random.fork(label) };
   }
 
-  #watchOf(id: NodeId): MemberChecker {
-    const known = this.#facts.watches.get(id);
-    if (known !== undefined) return known;
-    const watch = new MemberChecker(id, this.#facts);
-    this.#facts.watches.set(id, watch);
-    return watch;
-  }
-
   #failed(error: unknown): void {
-    const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    this.#violation ??= error instanceof Violation ? error : new Violation("no surprise", detail);
+    this.#violation ??= toViolation(error);
   }
 
   #note(what: string): void {

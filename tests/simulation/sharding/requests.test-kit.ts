@@ -1,0 +1,285 @@
+/** The requests of simulated clients. Each uses a router as the service does, and is checked. */
+import {
+  ALL_KEYS,
+  type Command,
+  type Condition,
+  fromBound,
+  hasKey,
+  type Interval,
+  type KeySpan,
+  keyInterval,
+  type PutOperation,
+  prefixInterval,
+  type RetryableCommand,
+  type Revision,
+  toBound,
+  toRevision,
+} from "../../../node/src/kv/index.ts";
+import type { ReplicaPort, ScanRequest } from "../../../node/src/replica/index.ts";
+import type { Shards } from "../../../node/src/shards/index.ts";
+import { codeOf, sleep } from "../../../node/src/shards/tasks.ts";
+import { assertProperty } from "../checks/violation.test-kit.ts";
+import type { Random } from "../random.test-kit.ts";
+import {
+  DIRECTORIES,
+  ID_BYTES,
+  KEYS,
+  type Oracle,
+  PROPERTIES,
+  requestIdOf,
+} from "./oracle.test-kit.ts";
+import type { World } from "./shard.test-kit.ts";
+
+export const DEADLINE_MS = 1000;
+/** They overlap, so that moves split and join tenures. */
+export const MOVED_PREFIXES: readonly string[] = ["p/a1/", "p/a1/", "p/a", "p/b2/", "p/b", "p/"];
+
+const RANGES = [
+  ALL_KEYS,
+  { start: "p/a2/2", end: "p/b2/2" },
+  ...MOVED_PREFIXES.map(prefixInterval),
+];
+const WRITER = { issuer: "simulation", subject: "client" };
+
+interface Write {
+  readonly command: Command;
+  readonly range: KeySpan;
+}
+
+function spanOf({ start, end }: Interval): Pick<ScanRequest, "start" | "end"> {
+  return { start: fromBound(start), end: fromBound(end) };
+}
+
+function reader(shards: Shards, range: KeySpan): ReplicaPort {
+  return shards.port({ ranges: [range], access: "read", writer: null });
+}
+
+function writer(shards: Shards, ...ranges: readonly KeySpan[]): ReplicaPort {
+  return shards.port({ ranges, access: "write", writer: WRITER });
+}
+
+export class Requests {
+  /** Revisions at which a range has changed hands. */
+  readonly handovers: number[] = [1];
+  readonly #world: World;
+  readonly #oracle: Oracle;
+  readonly #random: Random;
+  readonly #valueBytes: readonly number[];
+  readonly #idempotent: Write[] = [];
+  #lastId = 0;
+  #lastLease = 0n;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#oracle = world.oracle;
+    this.#random = world.random.fork("requests");
+    // Above 1 KiB, a value has a row of its own. The largest make a copy take several pages.
+    const hasPages = world.scenario.votersWanted === 1 && this.#random.chance(0.2);
+    this.#valueBytes = [ID_BYTES, 100, 1100, hasPages ? 90_000 : 1100];
+  }
+
+  async put(shards: Shards, key: string = this.#key()): Promise<void> {
+    const command = { ...this.#put(key), condition: this.#condition(key) };
+    try {
+      await this.#send(shards, { command, range: { start: command.key, end: null } });
+    } catch (error) {
+      const hasNoEffect = !["", "OUTCOME_UNKNOWN"].includes(codeOf(error));
+      if (hasNoEffect) this.#oracle.decided(requestIdOf(command) ?? "", null);
+      throw error;
+    }
+  }
+
+  async write(shards: Shards): Promise<void> {
+    const key = this.#key();
+    const condition = this.#condition(key);
+    const directory = key.slice(0, -1);
+    const range = spanOf(prefixInterval(directory));
+    const command = this.#random.pick<RetryableCommand>([
+      { ...this.#put(key), condition },
+      { type: "delete", key: fromBound(key), condition },
+      { type: "batch", operations: [this.#put(`${directory}0`), this.#put(`${directory}1`)] },
+      { type: "deleteRange", ...range, end: fromBound(key), keysMax: 10, bytesMax: 2 ** 24 },
+    ]);
+    const mark = { id: this.#id(), fingerprint: new Uint8Array(ID_BYTES) };
+    const write = { command: { type: "idempotent", mark, command }, range } as const;
+    this.#idempotent.push(write);
+    await this.#send(shards, write);
+  }
+
+  /** The first attempt may still be running, or be several moves old. */
+  async retry(shards: Shards): Promise<void> {
+    const recent = this.#idempotent.slice(-this.#random.pick([2, 100]));
+    if (recent.length > 0) await this.#send(shards, this.#random.pick(recent));
+  }
+
+  async get(shards: Shards): Promise<void> {
+    const key = this.#key();
+    const start = fromBound(key);
+    const floor = this.#oracle.latest(keyInterval(key));
+    const { record } = await reader(shards, { start, end: null }).get(start, DEADLINE_MS);
+    this.#oracle.checkGet(key, floor, record);
+  }
+
+  async getPast(shards: Shards): Promise<void> {
+    const [key, revision] = [this.#random.pick(KEYS), this.#pastRevision()];
+    const start = fromBound(key);
+    const result = await reader(shards, { start, end: null }).getAt(start, revision, "visible");
+    if (result.type === "failed") this.#oracle.checkFailure(revision, result.code);
+    else
+      this.#oracle.checkGetAt(key, revision, result.type === "found" ? result.record : undefined);
+  }
+
+  async list(shards: Shards, range: Interval = this.#random.pick(RANGES)): Promise<void> {
+    const floor = this.#oracle.latest(range);
+    const request = this.#scanRequest(range, null);
+    const port = reader(shards, request);
+    await port.readBarrier(DEADLINE_MS);
+    const page = await port.scan(request);
+    assertProperty(page.type === "page" && page.revision >= floor, PROPERTIES.linearizable, () => {
+      return `a list after a write at ${floor}: ${page.type} at ${page.revision}`;
+    });
+    this.#oracle.checkPage(request, page);
+  }
+
+  async listPast(shards: Shards): Promise<void> {
+    const revision = this.#pastRevision();
+    const request = this.#scanRequest(this.#random.pick(RANGES), revision);
+    const page = await reader(shards, request).scan(request);
+    if (page.type === "failed") this.#oracle.checkFailure(revision, page.code);
+    else this.#oracle.checkPage(request, page);
+  }
+
+  async compact(shards: Shards): Promise<void> {
+    await writer(shards).propose({ type: "compact", revision: this.#pastRevision() }, DEADLINE_MS);
+  }
+
+  async grant(shards: Shards): Promise<void> {
+    this.#lastLease += 1n;
+    // Now and then, an ID is used again while guests of its last lease remain.
+    const lease = this.#random.chance(0.2) ? this.#lease() : this.#lastLease;
+    const grant = { lease, ttlMs: this.#random.integer(100, 1500), owner: "", leasesMax: 1000 };
+    await writer(shards).propose({ type: "grantLease", ...grant }, DEADLINE_MS);
+  }
+
+  async renew(shards: Shards): Promise<void> {
+    await writer(shards).timeToLive({ lease: this.#lease(), renews: true }, DEADLINE_MS);
+  }
+
+  /** Attaches a key to a lease that no other client knows, and revokes that. */
+  async revoke(shards: Shards): Promise<void> {
+    const key = this.#key();
+    const put = this.#put(key);
+    const lease = BigInt(this.#lastId) << 32n;
+    const port = writer(shards);
+    await port.propose(
+      { type: "grantLease", lease, ttlMs: 2000, owner: "", leasesMax: 1000 },
+      DEADLINE_MS,
+    );
+    const command = { ...put, lease, condition: { type: "none" } } as const;
+    await this.#send(shards, { command, range: { start: put.key, end: null } });
+    const { type } = await port.propose({ type: "revokeLease", lease }, DEADLINE_MS);
+    const isLeft = type === "deleted" && this.#oracle.current(key)?.lease === lease;
+    assertProperty(!isLeft, PROPERTIES.leaseEnds, () => `${key} outlives a revocation`);
+  }
+
+  /**
+   * Follows a range from a past revision until it has seen all changes so far, and for `forMs`.
+   * Like service/watch/shard-feeds.ts, it adds a shard only when the topology reports a move.
+   */
+  async watch(shards: Shards, forMs: number): Promise<void> {
+    const { topology, setup } = shards;
+    const { system, coverage } = this.#world;
+    const range = this.#random.pick(RANGES);
+    const [deadline, last] = [topology.deadline(forMs), this.#oracle.latest(range)];
+    let from = this.#pastRevision();
+    await reader(shards, spanOf(range)).summary();
+    const open = () =>
+      new system.shards.Feed(topology, topology.holders(range, from), () => undefined);
+    let feed = open();
+    const onMoved = (moved: readonly Interval[]): void => {
+      if (!moved.some((one) => system.kv.overlaps(one, range))) return;
+      feed.close();
+      feed = open();
+    };
+    topology.listeners.add(onMoved);
+    try {
+      while (!deadline.hasPassed || from <= last) {
+        await sleep(setup.runtime, 20);
+        const asked = feed;
+        if (feed.revision < from) continue;
+        const result = await feed.events(
+          { revision: from, sub: 0 },
+          this.#random.pick([3000, 2 ** 20]),
+        );
+        if (feed !== asked) continue;
+        if (result.type === "compacted")
+          return this.#oracle.checkFailure(from, "REVISION_COMPACTED");
+        const events = result.events.filter(({ key }) => hasKey(range, toBound(key)));
+        this.#oracle.checkEvents(range, [from, result.next.revision], events);
+        coverage.count("events watched", events.length);
+        from = result.next.revision;
+      }
+    } finally {
+      topology.listeners.delete(onMoved);
+      feed.close();
+    }
+  }
+
+  async #send(shards: Shards, { command, range }: Write): Promise<void> {
+    const port = writer(shards, range);
+    const result = await port.propose(command, DEADLINE_MS);
+    const first =
+      result.type === "repeated" ? (await port.idempotencyRecord(result.record))?.result : result;
+    if (first !== undefined) this.#oracle.checkResult(requestIdOf(command) ?? "", first);
+  }
+
+  #scanRequest(range: Interval, revision: Revision | null): ScanRequest {
+    const random = this.#random;
+    const grouping = { delimiter: fromBound("/"), prefixBytes: random.pick([0, 2]) };
+    return {
+      ...spanOf(range),
+      ...(random.chance(0.15) ? { grouping, countMax: 0 } : { countMax: random.pick([0, 100]) }),
+      revision,
+      limit: random.pick([1, 5, 100, 100]),
+      bytesMax: 2 ** 22,
+      keysOnly: random.chance(0.2),
+    };
+  }
+
+  /** Half of them are close to a handover. A few are compacted. */
+  #pastRevision(): Revision {
+    const random = this.#random;
+    const latest = Math.max(1, this.#oracle.latest(ALL_KEYS));
+    const revision = random.chance(0.5)
+      ? random.pick(this.handovers.slice(-8)) + random.pick([-40, -16, -1, 0, 1, 16, 40])
+      : random.integer(this.#oracle.compactRevision - 16, latest);
+    return toRevision(Math.max(1, Math.min(latest, revision)));
+  }
+
+  #put(key: string): PutOperation {
+    const value = new Uint8Array(this.#random.pick(this.#valueBytes));
+    value.set(this.#id());
+    const lease = this.#random.chance(0.2) ? { lease: this.#lease() } : {};
+    return { type: "put", key: fromBound(key), value, ...lease };
+  }
+
+  #condition(key: string): Condition {
+    if (this.#random.chance(0.7)) return { type: "none" };
+    const revision = this.#oracle.current(key)?.modRevision;
+    return revision === undefined ? { type: "absent" } : { type: "modRevision", revision };
+  }
+
+  /** Some keys are cold, so that they return to a shard unchanged. */
+  #key(): string {
+    return this.#random.pick(DIRECTORIES) + this.#random.pick([0, 0, 0, 0, 1, 1, 1, 2, 2, 3]);
+  }
+
+  #lease(): bigint {
+    return BigInt(Math.max(1, Number(this.#lastLease) - this.#random.integer(0, 3)));
+  }
+
+  #id(): Uint8Array {
+    this.#lastId += 1;
+    return fromBound(`${this.#lastId}`.padStart(ID_BYTES, "0"));
+  }
+}

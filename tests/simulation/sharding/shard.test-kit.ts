@@ -1,0 +1,171 @@
+/** One simulated shard: a cluster with the checks of Raft, whose nodes also run `Shards`. */
+import type { EventQueue } from "../../../bench/scale/event-queue.ts";
+import type { ShardEntry } from "../../../node/src/kv/index.ts";
+import { type ClusterId, toClusterId } from "../../../node/src/raft/index.ts";
+import type { ReplicaPort, ReplicaService, Runtime } from "../../../node/src/replica/index.ts";
+import type { TaskQueue } from "../../../node/src/service/limits/scheduler.ts";
+import { LocalReplica } from "../../../node/src/service/replica/local-replica.ts";
+import type { Shards } from "../../../node/src/shards/index.ts";
+import { noKeys } from "../../../node/testing/replica/replica.ts";
+import { CommittedLog } from "../checks/committed-log.test-kit.ts";
+import type { Coverage } from "../checks/coverage.test-kit.ts";
+import { checkerOf } from "../checks/member-checker.test-kit.ts";
+import { Violation } from "../checks/violation.test-kit.ts";
+import type { Random } from "../random.test-kit.ts";
+import { Administrator } from "../simulator/administrator.test-kit.ts";
+import { Machine } from "../simulator/machine.test-kit.ts";
+import type { Network } from "../simulator/network.test-kit.ts";
+import type { NodeProcess } from "../simulator/process.test-kit.ts";
+import type { Scenario } from "../simulator/scenario.test-kit.ts";
+import type { Trace } from "../simulator/trace.test-kit.ts";
+import type { System } from "../system.test-kit.ts";
+import type { Links } from "./links.test-kit.ts";
+import { type Oracle, PROPERTIES } from "./oracle.test-kit.ts";
+import { ShardModel, type ShardModelSetup } from "./shard-model.test-kit.ts";
+
+/** What the parts of one run share. */
+export interface World {
+  readonly system: System;
+  readonly scenario: Scenario;
+  readonly queue: EventQueue;
+  readonly random: Random;
+  readonly coverage: Coverage;
+  readonly trace: Trace;
+  readonly network: Network;
+  readonly links: Links;
+  readonly oracle: Oracle;
+  /** Ends the run. */
+  readonly failed: (error: unknown) => void;
+}
+
+export interface ShardNode {
+  readonly nodeProcess: NodeProcess;
+  readonly shards: Shards;
+}
+
+/** The shipped port, without the scheduler and the batching of gets, which use real timers. */
+function localPort(
+  driver: ReplicaService,
+  runtime: Runtime,
+  onError: (error: unknown) => never,
+): ReplicaPort {
+  const run = <T>(task: () => T): Promise<T> =>
+    new Promise<void>((resolve) => runtime.defer(resolve)).then(task).catch(onError);
+  const port = new LocalReplica(driver, { run } as TaskQueue, "write");
+  const scan = port.scan.bind(port);
+  port.scan = (request) => scan(request).catch(onError);
+  port.get = async (key, deadlineMs) => {
+    await port.readBarrier(deadlineMs);
+    const { records, revision } = await port.getMany([key]);
+    return { record: records[0], revision };
+  };
+  return port;
+}
+
+export class Shard {
+  readonly number: number;
+  readonly model: ShardModel;
+  readonly log: CommittedLog<ShardModel>;
+  readonly machines: readonly Machine[];
+  readonly administrator: Administrator;
+  readonly #world: World;
+  readonly #clusterId: ClusterId;
+  /** By host, the latest one. */
+  readonly #nodes = new Map<string, ShardNode>();
+
+  constructor(world: World, number: number, onStep: ShardModelSetup["onStep"]) {
+    const { system, scenario, coverage, oracle } = world;
+    const random = world.random.fork(`shard ${number}`);
+    this.number = number;
+    this.#world = world;
+    this.#clusterId = toClusterId(`${number + 1}`.repeat(32));
+    this.model = new ShardModel({ shard: number, kv: system.kv, oracle, onStep });
+    this.log = new CommittedLog(system, coverage, this.model);
+    const facts = { log: this.log, coverage, leaders: new Map(), watches: new Map() };
+    // Only in a long segment of the history could two tenures meet.
+    const storage = {
+      historySegmentRevisions: random.pick([64, 2 ** 20, 2 ** 20]),
+      historySegmentBytes: 2 ** 24,
+    };
+    this.machines = Array.from({ length: scenario.machines }, (_, at) => {
+      const name = `s${number}n${at + 1}`;
+      const machine: Machine = new Machine({
+        ...world,
+        ...scenario,
+        name,
+        storage,
+        random: random.fork(name),
+        clusterId: this.#clusterId,
+        checkState: (found) => this.model.checkState(found),
+        createShards: (nodeProcess) => this.#createShards(machine, nodeProcess),
+        watchOf: (id) => checkerOf(facts, id),
+        violated: world.failed,
+      });
+      return machine;
+    });
+    this.administrator = new Administrator({
+      ...world,
+      ...scenario,
+      random,
+      machines: this.machines,
+    });
+  }
+
+  get address(): Omit<ShardEntry, "phase"> {
+    const members = this.log.configuration.members.map(({ name, peerAddress }) => ({
+      name,
+      peerAddress,
+    }));
+    return { clusterId: this.#clusterId, members };
+  }
+
+  get serving(): readonly ShardNode[] {
+    return [...this.#nodes.values()].filter(({ nodeProcess }) => nodeProcess.isServing);
+  }
+
+  /** Whether it has the wanted number of members, and all have applied its whole log. */
+  get hasConverged(): boolean {
+    const { configuration, lastIndex } = this.log;
+    const current = this.serving.filter((one) => one.nodeProcess.watch.appliedIndex === lastIndex);
+    const counts = [configuration.members.length, this.serving.length, current.length];
+    return counts.every((count) => count === this.#world.scenario.votersWanted);
+  }
+
+  #createShards(machine: Machine, nodeProcess: NodeProcess): Shards {
+    const { system, scenario, links, trace, queue, failed } = this.#world;
+    const { runtime, host } = nodeProcess;
+    const driver = (): ReplicaService => nodeProcess.replica as ReplicaService;
+    const log = (fields: object, what: string): void => {
+      trace.record({ atUs: queue.nowUs, who: host, what, details: [fields] });
+      if ("err" in fields) failed(fields.err);
+    };
+    // A router would hide this by asking another member.
+    const onReadError = (error: unknown): never => {
+      const isCorrupt = error instanceof Error && "code" in error && error.code === "CORRUPT";
+      if (isCorrupt && !machine.hasRot)
+        failed(new Violation(PROPERTIES.intact, `${host}: ${error.stack}`));
+      throw error;
+    };
+    let port: ReplicaPort | undefined;
+    const shards = new system.shards.Shards({
+      shard: this.number,
+      clusterId: this.#clusterId,
+      electionTimeoutMs: scenario.options.raft.electionTimeoutTicks * scenario.options.tickMs,
+      imbalanceMs: 1000,
+      // It's called from promises, where nothing would catch an exception.
+      runtime: { ...runtime, fatal: failed as Runtime["fatal"] },
+      network: links.plugIn(nodeProcess),
+      keys: noKeys,
+      log: { info: log, warn: log },
+      driver,
+      port: () => {
+        port ??= localPort(driver(), runtime, onReadError);
+        return port;
+      },
+      usage: () => [],
+      freeBytes: () => 2 ** 40,
+    });
+    this.#nodes.set(host, { nodeProcess, shards });
+    return shards;
+  }
+}
