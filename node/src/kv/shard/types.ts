@@ -34,7 +34,7 @@ export interface Size {
 
 /** The transfer of a range from one shard to another. */
 export interface Move extends Interval {
-  /** Higher than that of every earlier move. */
+  /** The version of the first map that has it. */
   readonly id: number;
   readonly from: number;
   readonly to: number;

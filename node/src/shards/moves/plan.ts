@@ -5,6 +5,7 @@
  */
 import {
   type Incoming,
+  type Move,
   type ShardMap,
   type ShardState,
   type ShardStep,
@@ -32,6 +33,15 @@ export type TargetAction =
   | { readonly type: "propose"; readonly shard: number; readonly step: ShardStep }
   | { readonly type: "copy"; readonly incoming: Incoming };
 
+/**
+ * A shard takes part in a move only after it has stored the map with it. A node that restarts has
+ * no other map, and takes a shard that is missing there for removed: it would discard its copy of
+ * a released range.
+ */
+function hasStored({ map }: ShardState, move: Move): boolean {
+  return map.version >= move.id;
+}
+
 /** The target drives a move: begin, copy, freeze, copy, release, adopt. */
 export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   const { map, own, states } = facts;
@@ -40,7 +50,8 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   if (incoming === null) {
     const { move } = map;
     const isDue = move?.to === own.shard && move.id > own.begun && own.garbage.length === 0;
-    return isDue && map.cancelReason === "" ? at(own.shard, { type: "begin", move }) : null;
+    const mayBegin = isDue && map.cancelReason === "" && hasStored(own, move);
+    return mayBegin ? at(own.shard, { type: "begin", move }) : null;
   }
   const { move, cursor, keys, bytes } = incoming;
   const source = states[move.from];
@@ -55,7 +66,8 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   if (map.cancelReason !== "") return null;
   if (!cursor.isCaughtUp) return { type: "copy", incoming };
   if (source.frozen === null) {
-    return facts.mayFreeze ? at(move.from, { type: "freeze", move }) : { type: "copy", incoming };
+    const mayFreeze = facts.mayFreeze && hasStored(source, move);
+    return mayFreeze ? at(move.from, { type: "freeze", move }) : { type: "copy", incoming };
   }
   const copiedRevision = cursor.revision - 1;
   if (copiedRevision < source.frozen.revision) return { type: "copy", incoming };

@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { firstShardState, type Move, type ShardMap, type ShardState } from "../../kv/index.ts";
+import { nextTargetAction } from "./plan.ts";
+
+const size = { keys: 0, bytes: 0 };
+const move: Move = {
+  start: "a/",
+  end: "a0",
+  id: 9,
+  from: 2,
+  to: 1,
+  reason: "manual",
+  size,
+  startedAtMs: 0,
+};
+const map: ShardMap = {
+  version: move.id,
+  shards: ["0", "1", "2"].map((clusterId) => ({ clusterId, members: [], phase: "active" })),
+  prefixes: [""],
+  wantedPrefixes: [""],
+  balances: false,
+  retainMs: 0,
+  goal: null,
+  move,
+  cancelReason: "",
+  last: null,
+};
+const oldMap: ShardMap = { ...map, version: 2, shards: map.shards.slice(0, 2), move: null };
+
+function nextStep(own: ShardState, source: ShardState): string | undefined {
+  const states = [firstShardState(0, map), own, source];
+  const action = nextTargetAction({ map, own, states, revision: 1, mayFreeze: true });
+  return action?.type === "propose" ? action.step.type : action?.type;
+}
+
+test("a target begins a move only once its own map has the source", () => {
+  const source = firstShardState(2, map);
+  assert.equal(nextStep(firstShardState(1, oldMap), source), undefined);
+  assert.equal(nextStep(firstShardState(1, map), source), "begin");
+});
+
+test("a source is frozen only once its own map has the move", () => {
+  const cursor = { key: move.end, revision: 2, sub: 0, record: 0, isCaughtUp: true };
+  const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
+  assert.equal(nextStep(own, firstShardState(2, oldMap)), "copy");
+  assert.equal(nextStep(own, firstShardState(2, map)), "freeze");
+});
