@@ -252,7 +252,9 @@ export class ShardClient {
       this.#observing = null;
       this.refresh();
     });
-    await this.#observing;
+    // A write has taken effect by now, and an error would say that it hasn't.
+    const isWrite = handler === this.#options.local?.propose;
+    await (isWrite ? this.#observing.catch(tolerate) : this.#observing);
     return response;
   }
 

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ReplicaError } from "../../replica/index.ts";
+import type { ShardsSetup } from "../ports.ts";
+import { Deadline } from "../tasks.ts";
+import type { Handlers } from "./calls.ts";
+import { ShardClient } from "./shard-client.ts";
+
+test("if the position can't be read after a call, a read fails, but a write keeps its result", async () => {
+  const position = (): never => {
+    throw new ReplicaError("CORRUPT", "a damaged row");
+  };
+  const runtime = { monotonicMs: () => 0 };
+  const setup = { runtime, driver: () => ({ reader: { position } }) } as unknown as ShardsSetup;
+  const result = { type: "settings", revision: 2 };
+  const local = { propose: async () => result, countLeases: async () => 0 } as unknown as Handlers;
+  const shard = new ShardClient(setup, { number: 0, clusterId: "", local, onState: () => {} });
+  const deadline = new Deadline(setup.runtime, 1000);
+  assert.equal(await shard.step({ type: "advance", revision: 2 }, deadline), result);
+  await assert.rejects(shard.call("countLeases", null, deadline), { code: "CORRUPT" });
+});
