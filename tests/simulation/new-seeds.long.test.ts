@@ -5,3 +5,11 @@ import { runScript } from "../program.test-kit.ts";
 
 test("clusters keep every guarantee with new seeds", () =>
   runScript("tests/simulation/main.ts", `--from=${seed}`, `--seconds=${60 * minutes}`));
+
+test("sharded stores keep every guarantee with new seeds", () =>
+  runScript(
+    "tests/simulation/main.ts",
+    "--sharded",
+    `--from=${seed}`,
+    `--seconds=${60 * minutes}`,
+  ));

@@ -165,7 +165,7 @@ export class Requests {
     await writer(shards).timeToLive({ lease: this.#lease(), renews: true }, DEADLINE_MS);
   }
 
-  /** Attaches a key to a lease that no other client knows, and revokes that. */
+  /** Attaches a key to a lease of its own, and revokes that. */
   async revoke(shards: Shards): Promise<void> {
     const key = this.#key();
     const put = this.#put(key);
@@ -180,6 +180,17 @@ export class Requests {
     const { type } = await port.propose({ type: "revokeLease", lease }, DEADLINE_MS);
     const isLeft = type === "deleted" && this.#oracle.current(key)?.lease === lease;
     assertProperty(!isLeft, PROPERTIES.leaseEnds, () => `${key} outlives a revocation`);
+  }
+
+  /** Changes a key in a range, either directly or by revoking its lease. */
+  async disturb(shards: Shards, range: Interval): Promise<void> {
+    const keys = KEYS.filter((key) => hasKey(range, key));
+    const lease = keys
+      .map((key) => this.#oracle.current(key)?.lease ?? 0n)
+      .find((one) => this.#oracle.leases.has(one));
+    if (lease !== undefined && this.#random.chance(0.4)) {
+      await writer(shards).propose({ type: "revokeLease", lease }, DEADLINE_MS);
+    } else if (keys.length > 0) await this.put(shards, this.#random.pick(keys));
   }
 
   /**

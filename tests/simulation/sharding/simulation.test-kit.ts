@@ -64,8 +64,8 @@ export class ShardedSimulation {
   readonly #workload: Workload;
   readonly #steps: { readonly shard: Shard; readonly step: ShardStep }[] = [];
   #violation: Violation | null = null;
-  /** The chances that a step is followed by a crash, and by a duplicate. */
-  #chances = { crash: 0, duplicate: 0 };
+  /** The chance of a crash after a step of a move. null: moves are left alone. */
+  #crashChance: number | null = null;
 
   constructor(system: System, seed: number, change: Partial<Scenario> = {}) {
     const random = new Random(seed);
@@ -147,11 +147,11 @@ export class ShardedSimulation {
         }),
     );
     Object.assign(network.conditions, scenario.conditions);
-    this.#chances = { crash: random.pick([0.01, 0.05, 0.15]), duplicate: 0.5 };
+    this.#crashChance = random.pick([0.01, 0.05, 0.15]);
     for (const { administrator } of this.#shards) administrator.mayDisturb(true);
     await this.#runFor(scenario.safetyUs);
     for (const { administrator } of this.#shards) administrator.mayDisturb(false);
-    this.#chances = { crash: 0, duplicate: 0 };
+    this.#crashChance = null;
     Object.assign(network.conditions, calmConditions);
     for (const nemesis of nemeses) {
       nemesis.stop();
@@ -204,7 +204,7 @@ export class ShardedSimulation {
   #onStep(shard: Shard, step: ShardStep, hasSucceeded: boolean): void {
     const { queue, random, coverage, trace, oracle } = this.#world;
     if (step.type === "advance" || step.type === "widenLease") return;
-    const what = `step ${step.type}${hasSucceeded ? "" : " rejected"}`;
+    const what = `step ${step.type} ${hasSucceeded ? "done" : "rejected"}`;
     const details = [shard.model.revision, "move" in step ? step.move : ""];
     trace.record({ atUs: queue.nowUs, who: `shard ${shard.number}`, what, details });
     coverage.count(what);
@@ -215,19 +215,22 @@ export class ShardedSimulation {
     if (!hasSucceeded) return;
     if (step.type === "adopt") this.#workload.requests.handovers.push(step.until);
     this.#steps.push({ shard, step });
-    if (!("move" in step)) return;
-    if (random.chance(this.#chances.duplicate)) queue.schedule(0, () => this.#repeatStep());
-    if (random.chance(this.#chances.crash)) {
+    if (!("move" in step) || this.#crashChance === null) return;
+    queue.schedule(0, () => this.#interfere());
+    if (random.chance(this.#crashChance)) {
       coverage.count(`fault crash after ${step.type}`);
       const victim = random.chance(0.5) ? shard : random.pick(this.#shards);
       queue.schedule(random.exponential(random.pick([0, 2000])), () => this.#crashLeader(victim));
     }
   }
 
-  /** As if from a deposed leader. */
-  #repeatStep(): void {
+  /** Changes the range that is moving, and repeats a step as a deposed leader might. */
+  #interfere(): void {
     const { random } = this.#world;
-    const { shard, step } = random.pick(this.#steps.slice(-random.pick([5, 5, 100])));
+    const { requests } = this.#workload;
+    const move = this.#shards[0].model.settings.sharding?.map.move;
+    if (move) void this.#workload.send("disturb", (shards) => requests.disturb(shards, move));
+    const { shard, step } = random.pick(this.#steps.slice(-random.pick([4, 4, 100])));
     void this.#workload.send("duplicate", ({ topology }) => topology.own.step(step), shard.serving);
   }
 

@@ -1,0 +1,44 @@
+/** The same seeds each time. See also ../new-seeds.long.test.ts, and the mutants. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
+import { Coverage } from "../checks/coverage.test-kit.ts";
+import { describeFailure } from "../report.test-kit.ts";
+import { loadSystem, shippedSource } from "../system.test-kit.ts";
+import { ShardedSimulation } from "./simulation.test-kit.ts";
+
+const SEEDS = isLong ? 30 : 4;
+/** Beginnings of counters, far below what the first four seeds reach. */
+const REACHED_MIN = {
+  "step adopt done": 10,
+  "step discard done": 1,
+  "step endGuest done": 10,
+  "fault crash after": 3,
+  "completed put": 100,
+  "completed retry": 30,
+  "completed listPast": 30,
+  "events watched": 300,
+};
+
+const system = await loadSystem(shippedSource);
+const reached = new Coverage();
+const traceHashes = new Map<number, number>();
+
+for (let seed = 1; seed <= SEEDS; seed += 1) {
+  test(`three shards keep every guarantee while ranges move, with seed ${seed}`, async () => {
+    const outcome = await new ShardedSimulation(system, seed).run();
+    assert.ok(outcome.violation === null, describeFailure(outcome));
+    reached.add(outcome.coverage);
+    traceHashes.set(seed, outcome.traceHash);
+  });
+}
+
+test("the runs had moves, crashes and responses", () => {
+  const missed = Object.entries(REACHED_MIN).filter(([what, least]) => reached.sum(what) < least);
+  assert.deepEqual(missed, [], reached.lines().join("\n"));
+});
+
+test("the same seed gives the same trace", async () => {
+  const { traceHash } = await new ShardedSimulation(system, 1).run();
+  assert.equal(traceHash, traceHashes.get(1));
+});
