@@ -17,7 +17,14 @@ function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation 
     suite: "simulation",
     isSharded: true,
     properties: names.map((name) => PROPERTIES[name]),
-    scenario: { votersWanted: 1, machines: 1, thinkUs: 20_000, diskUs: 2000, faults: [], conditions: calmConditions },
+    scenario: {
+      votersWanted: 1,
+      machines: 1,
+      thinkUs: 20_000,
+      diskUs: 2000,
+      faults: [],
+      conditions: calmConditions,
+    },
     seedsMax: 40,
   };
 }

@@ -154,7 +154,8 @@ export class Oracle {
       describePage(page) === describePage(expected) &&
       page.rows.every(({ record }, at) => sameRecord(record, expected.rows[at]?.record));
     assertProperty(isRight, PROPERTIES.past, () => {
-      return `${inspect(interval)} at ${revision}: ${describePage(page)}, not ${describePage(expected)}`;
+      const pages = [page, expected].map(describePage).join(", not ");
+      return `${inspect(interval)} at ${revision}: ${pages}`;
     });
     // A page may end before it gets to some of the shards, or skip them within a group.
     if (!page.more && page.groups.length === 0) this.close(interval, revision);

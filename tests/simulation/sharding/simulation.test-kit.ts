@@ -32,6 +32,11 @@ const STEPS_MAX = 5_000_000;
 /** These also strike across shards. */
 const STORE_FAULTS: readonly FaultName[] = ["crashAll", "isolate", "split", "oneWay", "cutOff"];
 
+interface CommittedStep {
+  readonly shard: Shard;
+  readonly step: ShardStep;
+}
+
 function drawShardedScenario(random: Random): Scenario {
   const base = drawScenario(random);
   // Single nodes get through more moves, and each of their crashes takes a shard down.
@@ -62,7 +67,7 @@ export class ShardedSimulation {
   readonly #world: World;
   readonly #shards: readonly [Shard, Shard, Shard];
   readonly #workload: Workload;
-  readonly #steps: { readonly shard: Shard; readonly step: ShardStep }[] = [];
+  readonly #steps: CommittedStep[] = [];
   #violation: Violation | null = null;
   /** The chance of a crash after a step of a move. null: moves are left alone. */
   #crashChance: number | null = null;
@@ -168,6 +173,11 @@ export class ShardedSimulation {
     const shards = this.#shards.slice(0, count);
     await this.#requireSuccess(() => workload.configure(count));
     await this.#require(PROPERTIES.ends, () => this.#haveMovesEnded(shards));
+    // No later move would repair what a late step breaks now.
+    for (const one of this.#steps.filter(({ step }) => "move" in step).slice(-30))
+      this.#repeat(one);
+    await this.#require("progress", () => workload.pending.length === 0);
+    await this.#require(PROPERTIES.ends, () => this.#haveMovesEnded(shards));
     await this.#require("progress", () => shards.every((one) => one.hasConverged));
     for (const node of shards.flatMap(({ serving }) => serving)) {
       await this.#requireSuccess(
@@ -230,7 +240,10 @@ export class ShardedSimulation {
     const { requests } = this.#workload;
     const move = this.#shards[0].model.settings.sharding?.map.move;
     if (move) void this.#workload.send("disturb", (shards) => requests.disturb(shards, move));
-    const { shard, step } = random.pick(this.#steps.slice(-random.pick([4, 4, 100])));
+    this.#repeat(random.pick(this.#steps.slice(-random.pick([4, 4, 100]))));
+  }
+
+  #repeat({ shard, step }: CommittedStep): void {
     void this.#workload.send("duplicate", ({ topology }) => topology.own.step(step), shard.serving);
   }
 

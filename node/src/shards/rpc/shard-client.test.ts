@@ -6,7 +6,7 @@ import { Deadline } from "../tasks.ts";
 import type { Handlers } from "./calls.ts";
 import { ShardClient } from "./shard-client.ts";
 
-test("if the position can't be read after a call, a read fails, but a write keeps its result", async () => {
+test("an unreadable position fails a read, but not a write that has taken effect", async () => {
   const position = (): never => {
     throw new ReplicaError("CORRUPT", "a damaged row");
   };
