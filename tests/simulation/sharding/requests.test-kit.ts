@@ -149,8 +149,8 @@ export class Requests {
     else this.#oracle.checkPage(request, page);
   }
 
-  async compact(shards: Shards): Promise<void> {
-    await writer(shards).propose({ type: "compact", revision: this.#pastRevision() }, DEADLINE_MS);
+  async compact(shards: Shards, revision: Revision = this.#pastRevision()): Promise<void> {
+    await writer(shards).propose({ type: "compact", revision }, DEADLINE_MS);
   }
 
   async grant(shards: Shards): Promise<void> {
@@ -275,14 +275,15 @@ export class Requests {
   }
 
   #condition(key: string): Condition {
+    // These keys rarely change, so they return to a shard with the same record.
+    if (key.endsWith("3")) return { type: "absent" };
     if (this.#random.chance(0.7)) return { type: "none" };
     const revision = this.#oracle.current(key)?.modRevision;
     return revision === undefined ? { type: "absent" } : { type: "modRevision", revision };
   }
 
-  /** Some keys are cold, so that they return to a shard unchanged. */
   #key(): string {
-    return this.#random.pick(DIRECTORIES) + this.#random.pick([0, 0, 0, 0, 1, 1, 1, 2, 2, 3]);
+    return this.#random.pick(DIRECTORIES) + this.#random.pick([0, 0, 0, 1, 1, 2, 3]);
   }
 
   #lease(): bigint {

@@ -5,6 +5,7 @@
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardStep } from "../../../node/src/kv/index.ts";
 import { isSettled } from "../../../node/src/shards/index.ts";
+import { EVERYTHING } from "../../../node/testing/mvcc/state.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
 import { assertProperty, toViolation, type Violation } from "../checks/violation.test-kit.ts";
 import { Random } from "../random.test-kit.ts";
@@ -184,12 +185,20 @@ export class ShardedSimulation {
         async () => !node.nodeProcess.isAlive || (await workload.probe(node)),
       );
     }
+    const revision = this.#shards[0].model.revision;
+    await this.#requireSuccess(() =>
+      workload.send("compact", (one) => workload.requests.compact(one, revision)),
+    );
+    await this.#runFor(2 * scenario.options.historyCheckMs * 1000);
     await this.#require(PROPERTIES.leaseEnds, () =>
       shards.every(({ model }) => model.leases === 0),
     );
     await this.#require("progress", () => shards.every((one) => one.hasConverged));
     for (const { model, serving } of shards) {
       for (const node of serving) {
+        await this.#requireSuccess(() =>
+          workload.send("scan", ({ setup }) => setup.port(null).scan(EVERYTHING), [node]),
+        );
         model.checkState({ reader: node.shards.setup.driver().reader, who: node.nodeProcess.host });
       }
     }
