@@ -19,7 +19,11 @@ test("every edit of a mutant fits its source file exactly once", async () => {
 });
 
 test("every mutant names a test, or properties of the simulation, that exist", () => {
-  const simulator = listFiles("tests/simulation/checks/*.ts", "tests/simulation/simulator/*.ts")
+  const simulator = listFiles(
+    "tests/simulation/checks/*.ts",
+    "tests/simulation/simulator/*.ts",
+    "tests/simulation/sharding/*.ts",
+  )
     .map(readText)
     .join("");
   const scripts = listFiles("tests/simulation/golden/raft/*.txt").join(" ").replaceAll("-", " ");
