@@ -42,3 +42,8 @@ test("the same seed gives the same trace", async () => {
   const { traceHash } = await new ShardedSimulation(system, 1).run();
   assert.equal(traceHash, traceHashes.get(1));
 });
+
+test("a node that restarts with an old map doesn't take a revision for a future one", async () => {
+  const outcome = await new ShardedSimulation(system, 1002).run();
+  assert.ok(outcome.violation === null, describeFailure(outcome));
+});

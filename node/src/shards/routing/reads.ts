@@ -80,12 +80,15 @@ export class Reads {
     if (revision <= topology.revision) return true;
     const deadline = topology.deadline(BACKGROUND_MS);
     const found = Promise.withResolvers<null>();
-    const barriers = topology.shards.map(async (shard) => {
+    const asked = topology.shards;
+    const barriers = asked.map(async (shard) => {
       await shard.readBarrier(deadline);
       if (revision <= topology.revision) found.resolve(null);
     });
     await Promise.race([found.promise, Promise.allSettled(barriers)]);
     if (revision > topology.revision) await Promise.all(barriers);
+    // The barriers can reveal further shards, as after a restart with an old state.
+    if (topology.shards.some((shard) => !asked.includes(shard))) return await this.exists(revision);
     return revision <= topology.revision;
   }
 
