@@ -196,7 +196,7 @@ export class ShardModel implements StateView, EffectSink {
 
   remember(mark: IdempotencyMark & { readonly atMs?: number }): void {
     this.#clockMs = Math.max(this.#clockMs, this.timestampMs);
-    for (const [id, { atMs }] of this.#marks.entries().take(EXPIRED_PER_WRITE_MAX)) {
+    for (const [id, { atMs }] of [...this.#marks].slice(0, EXPIRED_PER_WRITE_MAX)) {
       if (this.#clockMs - atMs <= IDEMPOTENCY_LIMITS.recordMsMax) break;
       this.#marks.delete(id);
       this.#setup.oracle.expired.add(id);
