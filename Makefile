@@ -24,7 +24,7 @@ install:
 
 ##@ Develop
 
-run: build ## Start three nodes and a load balancer here (NODES=5 for five)
+run: build ## Start three nodes and a load balancer here (NODES=5, SHARDS=3 for more)
 	@exec node local/dist/main.js
 
 # What runs is what ships: each program in one file.

@@ -23,7 +23,7 @@ export type { EntryPage, LeaseDetails } from "./http/decode-documents.ts";
 export { decodeProblem } from "./http/decode-response.ts";
 export { normalizeEndpoint, type ProbeOutcome, probeReadiness } from "./http/probe.ts";
 export type { TlsSettings } from "./http/secure.ts";
-export { leaderAmong, type ProbedEndpoint } from "./leader-tracker.ts";
+export { leadersAmong, type ProbedEndpoint } from "./leader-tracker.ts";
 export type { Leases } from "./lease.ts";
 export { Lease, type LeaseOptions } from "./lease.ts";
 export {
@@ -37,6 +37,7 @@ export type { EndpointHealth, EndpointView } from "./picking/endpoint.ts";
 export {
   type AttemptOutcome,
   defaultPickerSettings,
+  isAboutCluster,
   type Picked,
   Picker,
   type PickerClock,

@@ -63,7 +63,7 @@ export class LeaderTracker {
     this.#refreshedAtMs = performance.now();
     this.#isSuspect = false;
     const probed = await Promise.all(this.#picker.urls.map((url) => this.#probe(url)));
-    this.#picker.setLeader(leaderAmong(probed));
+    this.#picker.setLeaders(leadersAmong(probed));
   }
 
   async #probe(url: string): Promise<ProbedEndpoint> {
@@ -96,18 +96,18 @@ export interface ProbedEndpoint {
 }
 
 /**
- * The endpoint of the leader. A node that says "I lead" is believed first: endpoints may be written
- * in another way than the addresses that members announce (a port-forward, a Service).
+ * The endpoints of the leaders: one, or one for each shard. A node that says "I lead" is believed
+ * first: endpoints may differ from the addresses that members announce (a port-forward, a Service).
  */
-export function leaderAmong(probed: readonly ProbedEndpoint[]): string | null {
-  const selfDeclared = probed.find(
+export function leadersAmong(probed: readonly ProbedEndpoint[]): readonly string[] {
+  const selfDeclared = probed.filter(
     ({ outcome }) => outcome.type === "ready" && outcome.role === "leader",
   );
-  if (selfDeclared !== undefined) return selfDeclared.url;
+  if (selfDeclared.length > 0) return selfDeclared.map(({ url }) => url);
   const urls = new Set(probed.map(({ url }) => url));
   for (const { outcome } of probed) {
     const announced = outcome.type === "unreachable" ? null : outcome.leader;
-    if (announced !== null && urls.has(announced.url)) return announced.url;
+    if (announced !== null && urls.has(announced.url)) return [announced.url];
   }
-  return null;
+  return [];
 }

@@ -21,7 +21,7 @@ import { exchange, type HttpResponse } from "./http/exchange.ts";
 import { type LeaderTracker, SLOW_ATTEMPT_MS } from "./leader-tracker.ts";
 import type { CallOptions, ClientLimits } from "./options.ts";
 import { pause } from "./pause.ts";
-import type { Picked, Picker } from "./picking/picker.ts";
+import { isAboutCluster, type Picked, type Picker } from "./picking/picker.ts";
 import { backoffMs, judge, type RequestKind, RetryBudget } from "./picking/retry-policy.ts";
 
 export interface Call {
@@ -170,7 +170,8 @@ export class Requester {
     const token = await this.#tokenFor(state);
     const preferLeader = call.kind !== "read" || call.prefersLeader === true;
     if (preferLeader || leader.hasLeftOut) leader.refreshWhenStale();
-    const picked = picker.pick({ preferLeader, avoid: tried });
+    const isSpread = picker.hasSeveralLeaders && !isAboutCluster(call.path);
+    const picked = picker.pick({ preferLeader: preferLeader && !isSpread, avoid: tried });
     tried.add(picked.url);
     state.attempts += 1;
     const view = await this.#exchange(state, picked, token);

@@ -10,6 +10,8 @@
  *   token            a ready-made token
  *   ca.pem           the CA for clients; only while the cluster uses TLS
  *   node-N/          config.yaml, log, pid and data/ of each node
+ *   shard-S/node-N/  the same for each shard but 0
+ *   drained/         a former shard, while it's being deleted
  *   removed/         directories of removed members
  *   recovering/ recovered/  only during a recovery, see recovery.ts
  */
@@ -23,12 +25,13 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { LaunchError, messageOf } from "./launch-error.ts";
-import type { LaunchSettings, LocalNode } from "./launch-settings.ts";
+import { type LaunchSettings, type LocalNode, shardDirectory } from "./launch-settings.ts";
 import { writePrivateFile } from "./private-files.ts";
 
 const RECORD_FORMAT = "kvcluster.io/local-cluster";
@@ -42,6 +45,8 @@ export interface ClusterRecord {
   readonly clusterId: string | null;
   /** Nodes of the last run. */
   readonly nodes: number;
+  /** The number that was last asked for. Only the shard map knows which shards have data. */
+  readonly shards: number;
   /** The members know each other by these ports: they cannot change once there are several. */
   readonly peerPortBase: number;
 }
@@ -64,16 +69,17 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
     // An interrupted write, or another tool's file.
     return { error: "it is not JSON" };
   }
-  const { format, version, createdAt, clusterId, nodes, peerPortBase } = document;
+  const { format, version, createdAt, clusterId, nodes, shards = 1, peerPortBase } = document;
   if (format !== RECORD_FORMAT) return { error: 'unknown "format"' };
   if (version !== 1) return { error: `unsupported version ${String(version)} (expected 1)` };
   const isWhole =
     typeof createdAt === "string" &&
     (clusterId === null || typeof clusterId === "string") &&
     isCount(nodes) &&
+    isCount(shards) &&
     isCount(peerPortBase);
   if (!isWhole) return { error: "a field is missing or damaged" };
-  return { format, version, createdAt, clusterId, nodes, peerPortBase };
+  return { format, version, createdAt, clusterId, nodes, shards, peerPortBase };
 }
 
 /**
@@ -129,6 +135,7 @@ function lockError(directory: string, cause: unknown): LaunchError {
 const RECORD_FILE = "cluster.json";
 const SECRETS_DIRECTORY = "secrets";
 const NODE_DIRECTORY = /^node-\d+$/;
+const DRAINED_DIRECTORY = "drained";
 /** What an interrupted first start may leave. */
 const EARLY_NAMES: readonly string[] = [
   LOCK_FILE,
@@ -183,17 +190,28 @@ export class ClusterDirectory {
     return this.#record;
   }
 
-  update(change: Partial<Pick<ClusterRecord, "clusterId" | "nodes" | "peerPortBase">>): void {
+  update(
+    change: Partial<Pick<ClusterRecord, "clusterId" | "nodes" | "shards" | "peerPortBase">>,
+  ): void {
     this.#record = { ...this.#record, ...change };
     writeRecord(this.path, this.#record);
   }
 
   /** Ids of the nodes that have a directory here, in order. */
-  nodeIds(): readonly number[] {
-    return readdirSync(this.path)
-      .filter((name) => NODE_DIRECTORY.test(name))
-      .map((name) => Number(name.slice("node-".length)))
-      .sort((a, b) => a - b);
+  nodeIds(shard = 0): readonly number[] {
+    return numbersIn(shardDirectory(this.path, shard), "node");
+  }
+
+  /** The shards other than 0 that have a directory here, in order. */
+  shardNumbers(): readonly number[] {
+    return numbersIn(this.path, "shard");
+  }
+
+  /** Deletes a shard that isn't in the map. The rename keeps a crash from leaving a part of it. */
+  deleteShard(shard: number): void {
+    const drained = join(this.path, DRAINED_DIRECTORY);
+    renameSync(shardDirectory(this.path, shard), drained);
+    rmSync(drained, { recursive: true });
   }
 
   /**
@@ -210,6 +228,15 @@ export class ClusterDirectory {
   release(): void {
     this.#lock.release();
   }
+}
+
+/** The numbers of the entries that are named like `node-1`, in order. */
+function numbersIn(path: string, kind: "node" | "shard"): readonly number[] {
+  const pattern = new RegExp(`^${kind}-[1-9]\\d*$`);
+  return (existsSync(path) ? readdirSync(path) : [])
+    .filter((name) => pattern.test(name))
+    .map((name) => Number(name.slice(kind.length + 1)))
+    .sort((a, b) => a - b);
 }
 
 function secretFilesOf(path: string): SecretFiles {
@@ -256,6 +283,7 @@ export function openClusterDirectory(
     if (!isWhole) writeRecord(path, record);
     const { policies } = secretFilesOf(path);
     if (!existsSync(policies)) writePrivateFile(policies, "policies: []\n");
+    rmSync(join(path, DRAINED_DIRECTORY), { recursive: true, force: true });
     return new ClusterDirectory(path, { lock, record, notices });
   } catch (error) {
     lock.release();
@@ -323,6 +351,7 @@ function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterReco
     createdAt: new Date().toISOString(),
     clusterId: null,
     nodes: settings.nodes ?? nodesDefault,
+    shards: 1,
     peerPortBase: settings.peerPortBase,
   };
 }

@@ -23,7 +23,7 @@ type PollOutcome<T> =
   | { readonly type: "aborted" };
 
 /** Calls `check` until it returns a value other than null, or throws. */
-async function poll<T>(
+export async function poll<T>(
   check: () => Promise<T | null>,
   options: PollOptions,
 ): Promise<PollOutcome<T>> {
@@ -237,8 +237,10 @@ export class Formation {
     if (first === undefined || first.phase !== "blank") return waitFor("nodes are starting");
     if (seen.some(({ phase }) => phase !== "blank")) return waitFor("nodes are starting");
     if (this.#clusterId !== null) {
+      const { shard } = first.process.node;
       throw new LaunchError(
-        `the data of every node is gone, although cluster ${this.#clusterId} was created here.\n` +
+        `the data of every node${shard ? ` of shard ${shard}` : ""} is gone, ` +
+          `although cluster ${this.#clusterId} was created here.\n` +
           "Restore the node directories, or move the whole data directory away to start over.",
       );
     }
@@ -393,7 +395,7 @@ function reasonsOf(seen: readonly ObservedNode[]): string {
 }
 
 /** True if a later attempt may succeed, or find that the change was made. */
-function isTransient(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
   if (error.code === "CHANGE_REJECTED") return transientReasons.has(error.problem?.reason ?? "");
   // Unknown outcomes too: the next observation shows whether the change was made.

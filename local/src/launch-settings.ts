@@ -5,6 +5,8 @@ import { LaunchError } from "./launch-error.ts";
 export interface LaunchSettings {
   /** null: as many as the data directory already has, or the default. */
   readonly nodes: number | null;
+  /** null: as many as the data directory already has, or one. */
+  readonly shards: number | null;
   readonly dataDir: string;
   readonly httpPortBase: number;
   readonly peerPortBase: number;
@@ -24,9 +26,13 @@ export interface LaunchSettings {
 export const NODES_DEFAULT = 3;
 /** More than nine on one machine prove nothing; the ports of two kinds must not meet either. */
 export const NODES_MAX = 9;
+/** The default HTTP and peer ports are 100 apart. */
+export const SHARDS_MAX = 10;
+const PORTS_PER_SHARD = 10;
 
 const variables = {
   NODES: "number of nodes, 1 to 9 (default 3, or the number in the data directory)",
+  SHARDS: "number of shards of NODES nodes, 1 to 10; shard S adds 10 × S to its nodes' ports",
   KV_DATA: "the data directory (default .data)",
   HTTP_PORT_BASE: "node N serves HTTP on this port + N (default 5000)",
   PEER_PORT_BASE: "node N listens for peers on this port + N (default 5100)",
@@ -72,6 +78,7 @@ export function readLaunchSettings(env: Environment, cwd: string): LaunchSetting
   const restoreFile = env["RESTORE"]?.trim() ?? "";
   return {
     nodes: readNumber(env, "NODES", { min: 1, max: NODES_MAX }),
+    shards: readNumber(env, "SHARDS", { min: 1, max: SHARDS_MAX }),
     dataDir: resolve(cwd, directory === "" ? ".data" : directory),
     httpPortBase: readNumber(env, "HTTP_PORT_BASE", base) ?? 5_000,
     peerPortBase: readNumber(env, "PEER_PORT_BASE", base) ?? 5_100,
@@ -87,7 +94,10 @@ export function readLaunchSettings(env: Environment, cwd: string): LaunchSetting
 
 /** One node of the local cluster: its name, addresses and files. */
 export interface LocalNode {
+  /** Unique within its shard. */
   readonly id: number;
+  /** null in an unsharded store. */
+  readonly shard: number | null;
   readonly name: string;
   readonly httpPort: number;
   readonly peerPort: number;
@@ -110,18 +120,29 @@ export function nodeName(id: number): string {
   return `node-${id}`;
 }
 
-export function describeNode(settings: LaunchSettings, id: number): LocalNode {
-  const name = nodeName(id);
-  const directory = resolve(settings.dataDir, name);
-  const httpPort = settings.httpPortBase + id;
-  const peerPort = settings.peerPortBase + id;
+/** Where the directories of a shard's nodes are. */
+export function shardDirectory(dataDir: string, shard: number): string {
+  return shard === 0 ? dataDir : resolve(dataDir, `shard-${shard}`);
+}
+
+export function describeNode(
+  settings: LaunchSettings,
+  id: number,
+  shard: number | null = null,
+): LocalNode {
+  const name = shard ? `s${shard}-${nodeName(id)}` : nodeName(id);
+  const directory = resolve(shardDirectory(settings.dataDir, shard ?? 0), nodeName(id));
+  const offset = PORTS_PER_SHARD * (shard ?? 0) + id;
+  const httpPort = settings.httpPortBase + offset;
+  const peerPort = settings.peerPortBase + offset;
   return {
     id,
+    shard,
     name,
     httpPort,
     peerPort,
-    metricsPort: settings.metricsPortBase + id,
-    etcdPort: settings.etcdPortBase + id,
+    metricsPort: settings.metricsPortBase + offset,
+    etcdPort: settings.etcdPortBase + offset,
     clientAddress: `${settings.isSecure ? "https" : "http"}://${LOCAL_HOST}:${httpPort}`,
     peerAddress: `${LOCAL_HOST}:${peerPort}`,
     directory,

@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
+import type { ShardAddress } from "@kvcluster/protocol";
 import { Balancer } from "./balancer/balancer.ts";
 import { EtcdRelay } from "./balancer/etcd-relay.ts";
 import { renewPeerCertificates, startTls, stopTls } from "./certificates.ts";
@@ -18,11 +19,13 @@ import {
   LOCAL_HOST,
   type LocalNode,
   NODES_DEFAULT,
+  shardDirectory,
 } from "./launch-settings.ts";
 import { defaultNodeProcessLimits, NodeProcess, stopOrphans } from "./node-process.ts";
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
 import { finishRecovery, type RecoveryParts, recover } from "./recovery.ts";
+import { Resharding } from "./resharding.ts";
 import { restoreNode } from "./restore-node.ts";
 import type { LiveNode } from "./screen.ts";
 
@@ -41,10 +44,15 @@ export interface LauncherParts {
 export class Launcher {
   readonly #parts: LauncherParts;
   readonly #stopping = new AbortController();
-  readonly #processes = new Map<number, NodeProcess>();
+  readonly #processes = new Map<string, NodeProcess>();
   #directory: ClusterDirectory | null = null;
   #isNew = false;
   #wanted: ReadonlySet<number> = new Set();
+  /** `known` includes the shards of earlier runs, which may still have data. */
+  #shards = { wanted: 1, known: 1 };
+  /** By shard number. That of shard 0 is in the directory's record. */
+  readonly #clusterIds = new Map<number, string>();
+  #etcdConnections = 0;
   readonly #signIn = new ConsoleSignIn({
     mintToken: () => this.#mintToken(CONSOLE_TOKEN_TTL_SECONDS),
     onUsed: () => this.#parts.print(`New link: ${this.consoleLink}`),
@@ -68,7 +76,14 @@ export class Launcher {
 
   /** The wanted nodes with their processes. */
   get nodes(): readonly (LocalNode & { readonly pid: number | null })[] {
-    return [...this.#processes.values()].map((process) => ({ ...process.node, pid: process.pid }));
+    return [...this.#processes.values()]
+      .filter(({ node }) => (node.shard ?? 0) < this.shards)
+      .map((process) => ({ ...process.node, pid: process.pid }));
+  }
+
+  /** The wanted number of shards. */
+  get shards(): number {
+    return this.#shards.wanted;
   }
 
   /** This start made the store, and not from a backup. */
@@ -109,9 +124,12 @@ export class Launcher {
     this.#assertPeerPorts(directory);
     const count = settings.nodes ?? directory.record.nodes;
     this.#wanted = new Set(Array.from({ length: count }, (_, i) => i + 1));
-    await stopOrphans(this.#nodesToRun(directory), print);
+    const wanted = settings.shards ?? directory.record.shards;
+    const present = (directory.shardNumbers().at(-1) ?? 0) + 1;
+    this.#shards = { wanted, known: Math.max(wanted, present, directory.record.shards) };
+    await stopOrphans(this.#allNodesToRun(), print);
     const isRecovered = finishRecovery(this.#recoveryParts);
-    const nodes = this.#nodesToRun(directory);
+    const nodes = this.#allNodesToRun();
     const ports = neededPorts(settings, nodes);
     assertDistinct(ports);
     await assertFree(ports);
@@ -126,13 +144,67 @@ export class Launcher {
       nodes.map(({ name }) => name),
     );
     await this.#restore(directory);
-    this.#startNodes(nodes);
+    if (wanted > directory.record.shards) directory.update({ shards: wanted });
+    this.#startNodes(this.#nodesToRun(0));
     if (settings.recovers && !isRecovered) await this.#recover(directory);
-    await this.#formation({ deadIsFatal: true }).settle();
+    await this.#form(0);
+    directory.update({ nodes: count, peerPortBase: settings.peerPortBase });
+    if (this.#isSharded) await this.#startShards(directory);
+    else await this.#startBalancer();
+  }
+
+  async #form(shard: number): Promise<void> {
+    await this.#formation(shard, { deadIsFatal: true }).settle();
     this.#assertNotStopping();
     await this.#dropFormer();
-    directory.update({ nodes: count, peerPortBase: settings.peerPortBase });
-    await this.#startBalancer();
+  }
+
+  /** Shard 0 is running. The balancer starts before the moves end, since clients don't see them. */
+  async #startShards(directory: ClusterDirectory): Promise<void> {
+    const { settings, print } = this.#parts;
+    const { wanted, known } = this.#shards;
+    const endpoints = describeNode(settings, 1).clientAddress;
+    const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
+    const resharding = new Resharding({ client, print, signal: this.#stopping.signal });
+    try {
+      const { shards } = await resharding.status();
+      if (shards.length > known) {
+        const missing = shardDirectory(directory.path, known);
+        throw new LaunchError(`the store has ${shards.length} shards, but ${missing} is missing`);
+      }
+      // A formation that knows its cluster ID never bootstraps.
+      for (const { number, clusterId } of shards.slice(1)) this.#clusterIds.set(number, clusterId);
+      for (let shard = 1; shard < Math.max(wanted, shards.length); shard += 1) {
+        this.#startNodes(this.#nodesToRun(shard));
+        await this.#form(shard);
+      }
+      directory.update({ shards: wanted });
+      await resharding.declare(
+        Array.from({ length: wanted - 1 }, (_, at) => this.#addressOf(at + 1)),
+      );
+      await this.#startBalancer();
+      await resharding.finish(wanted);
+    } finally {
+      await client.close();
+    }
+    for (const shard of directory.shardNumbers()) if (shard >= wanted) await this.#dropShard(shard);
+  }
+
+  #addressOf(shard: number): ShardAddress {
+    const clusterId = this.#clusterIds.get(shard);
+    if (clusterId === undefined) throw new Error(`shard ${shard} isn't formed`);
+    const nodes = this.#processesOf(shard).map(({ node }) => node);
+    return { clusterId, members: nodes.map(({ name, peerAddress }) => ({ name, peerAddress })) };
+  }
+
+  /** The shard must have left the map. */
+  async #dropShard(shard: number): Promise<void> {
+    await this.#forming;
+    const processes = this.#processesOf(shard);
+    await Promise.all(processes.map((process) => process.stop()));
+    for (const { node } of processes) this.#processes.delete(node.name);
+    this.#openDirectory.deleteShard(shard);
+    this.#parts.print(`Removed shard ${shard} and its directory`);
   }
 
   /** The nodes, with the results of the balancer's latest health checks. */
@@ -150,6 +222,11 @@ export class Launcher {
     const auth = { tokenFile: this.tokenFile };
     const client = new KVStoreClient({ endpoints: this.address, auth });
     try {
+      if (this.#isSharded) {
+        // The status has only one shard's keys, and counting a large store would take long.
+        const counts = (await client.admin.shards()).shards.map(({ keys }) => keys);
+        return `Estimated keys per shard: ${counts.join(", ")}`;
+      }
       const { keys, revision } = await client.status();
       return revision <= 1 ? "The store is empty" : `Found ${keys} keys at revision ${revision}`;
     } finally {
@@ -188,8 +265,9 @@ export class Launcher {
 
   /** The running nodes know the voters, so they decide whether a recovery is allowed. */
   async #recover(directory: ClusterDirectory): Promise<void> {
+    if (this.#isSharded) throw new LaunchError("RECOVER doesn't support a sharded store");
     const isNew = directory.record.clusterId === null;
-    if (isNew || (await this.#formation({ deadIsFatal: true }).hasQuorum())) {
+    if (isNew || (await this.#formation(0, { deadIsFatal: true }).hasQuorum())) {
       const reason = isNew
         ? `${directory.path} has no cluster`
         : "a majority of voters has its data";
@@ -199,7 +277,7 @@ export class Launcher {
     this.#processes.clear();
     await recover(this.#recoveryParts);
     this.#assertNotStopping();
-    this.#startNodes(this.#nodesToRun(directory));
+    this.#startNodes(this.#nodesToRun(0));
   }
 
   get #recoveryParts(): RecoveryParts {
@@ -216,10 +294,23 @@ export class Launcher {
   }
 
   /** The wanted nodes, and members of the last run: those must take part until they are removed. */
-  #nodesToRun(directory: ClusterDirectory): readonly LocalNode[] {
-    const former = directory.record.clusterId === null ? [] : directory.nodeIds();
+  #nodesToRun(shard: number): readonly LocalNode[] {
+    const directory = this.#openDirectory;
+    const former = directory.record.clusterId === null ? [] : directory.nodeIds(shard);
     const ids = [...new Set([...this.#wanted, ...former])].sort((a, b) => a - b);
-    return ids.map((id) => describeNode(this.#parts.settings, id));
+    return ids.map((id) => describeNode(this.#parts.settings, id, this.#isSharded ? shard : null));
+  }
+
+  #allNodesToRun(): readonly LocalNode[] {
+    return Array.from({ length: this.#shards.known }, (_, shard) => this.#nodesToRun(shard)).flat();
+  }
+
+  #processesOf(shard: number): readonly NodeProcess[] {
+    return [...this.#processes.values()].filter(({ node }) => (node.shard ?? 0) === shard);
+  }
+
+  get #isSharded(): boolean {
+    return this.#shards.known > 1;
   }
 
   #assertPeerPorts(directory: ClusterDirectory): void {
@@ -242,18 +333,18 @@ export class Launcher {
         print,
         onRestarted: () => this.#formAgain(node),
       });
-      this.#processes.set(node.id, process);
+      this.#processes.set(node.name, process);
       process.start();
     }
   }
 
   /** A restarted node may be blank, and then has to be added again. */
-  #formAgain({ id, name }: LocalNode): void {
-    const diedAtMs = this.#processes.get(id)?.diedAtMs ?? performance.now();
+  #formAgain({ name, shard }: LocalNode): void {
+    const diedAtMs = this.#processes.get(name)?.diedAtMs ?? performance.now();
     this.#forming = this.#forming.then(async () => {
       if (this.#stopping.signal.aborted) return;
       try {
-        await this.#formation({ deadIsFatal: false }).settle();
+        await this.#formation(shard ?? 0, { deadIsFatal: false }).settle();
         const seconds = ((performance.now() - diedAtMs) / 1_000).toFixed(1);
         if (!this.#stopping.signal.aborted) this.#parts.print(`${name} is back after ${seconds} s`);
       } catch (error) {
@@ -262,14 +353,17 @@ export class Launcher {
     });
   }
 
-  #formation({ deadIsFatal }: { deadIsFatal: boolean }): Formation {
+  #formation(shard: number, { deadIsFatal }: { deadIsFatal: boolean }): Formation {
     const directory = this.#openDirectory;
     return new Formation({
-      running: () => [...this.#processes.values()].map((process) => this.#asFormationNode(process)),
+      running: () => this.#processesOf(shard).map((process) => this.#asFormationNode(process)),
       wanted: this.#wanted,
       auth: { tokenFile: directory.tokenFile },
-      clusterId: directory.record.clusterId,
-      onBootstrapped: (clusterId) => directory.update({ clusterId }),
+      clusterId: shard === 0 ? directory.record.clusterId : (this.#clusterIds.get(shard) ?? null),
+      onBootstrapped: (clusterId) => {
+        if (shard === 0) directory.update({ clusterId });
+        else this.#clusterIds.set(shard, clusterId);
+      },
       print: this.#parts.print,
       deadIsFatal,
       limits: defaultFormationLimits,
@@ -297,7 +391,7 @@ export class Launcher {
     const former = [...this.#processes.values()].filter(({ node }) => !this.#wanted.has(node.id));
     for (const process of former) {
       await process.stop();
-      this.#processes.delete(process.node.id);
+      this.#processes.delete(process.node.name);
       this.#setAside(process.node);
     }
   }
@@ -314,6 +408,7 @@ export class Launcher {
       host: LOCAL_HOST,
       port: settings.balancerPort,
       nodes,
+      otherShards: this.nodes.filter(({ shard }) => shard).map((node) => node.clientAddress),
       certificate: this.#certificate,
       signIn: this.#signIn,
     });
@@ -332,10 +427,12 @@ export class Launcher {
     await this.#relay.start();
   }
 
-  /** The leader's, if there is one: writes go there in any case. */
+  /** A leader's, if there is one: writes go there in any case. Several shards take turns. */
   #chooseEtcdPort(): number | null {
     const ready = this.nodeStates().filter(({ isReady }) => isReady);
-    const chosen = ready.find(({ isLeader }) => isLeader) ?? ready[0];
+    const leaders = ready.filter(({ isLeader }) => isLeader);
+    this.#etcdConnections += 1;
+    const chosen = leaders[this.#etcdConnections % leaders.length] ?? ready[0];
     return this.nodes.find(({ name }) => name === chosen?.name)?.etcdPort ?? null;
   }
 

@@ -66,7 +66,8 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
   const seconds = ((performance.now() - startedMs) / 1_000).toFixed(1);
   const found = await launcher.describeData();
   const count = launcher.nodes.length === 1 ? "1 node" : `${launcher.nodes.length} nodes`;
-  print(`Started ${count} and a load balancer in ${seconds} s. ${found}.`);
+  const shards = launcher.shards === 1 ? "" : ` in ${launcher.shards} shards`;
+  print(`Started ${count}${shards} and a load balancer in ${seconds} s. ${found}.`);
   // A person at a terminal tries it with the console, or the commands that stay on the screen.
   const isFirst = launcher.isNew && screen === null;
   if (settings.showsSamples ?? isFirst) await showSamples(launcher);

@@ -13,6 +13,7 @@ export function nodeConfig(node: LocalNode, secrets: SecretFiles): string {
   certificateFile: ${text(secrets.certificate)}
   keyFile: ${text(secrets.certificateKey)}
 `;
+  const sharding = node.shard === null ? "" : `sharding:\n  shard: ${node.shard}\n`;
   const peer = peerCertificateFiles(secrets, node.name);
   return `# Written by \`make run\` at every start; changes here are lost.
 name: ${text(node.name)}
@@ -41,7 +42,7 @@ auth:
       issuer: "kvcluster"
       audiences: ["kvcluster"]
       grants: "trusted"
-${node.clientAddress.startsWith("https:") ? tls : ""}`;
+${sharding}${node.clientAddress.startsWith("https:") ? tls : ""}`;
 }
 
 /** Writes nothing if nothing has changed, so that a node can restart on a full disk. */
@@ -61,6 +62,7 @@ const decidedHere = [
   "KVCLUSTER_PEERS_SECRET_FILE",
   "KVCLUSTER_PEERS_TLS_",
   "KVCLUSTER_AUTH_KEYS",
+  "KVCLUSTER_SHARDING_SHARD",
   "KVCLUSTER_LISTEN_",
   "KVCLUSTER_ADVERTISE_",
   // All of TLS but the CAs of identities, which the API server of Kubernetes needs.

@@ -67,11 +67,12 @@ function stateOf({ pid, isReady }: LiveNode): readonly ["green" | "yellow" | "re
 
 export function renderLiveStatus(parts: LiveStatusParts): string[] {
   const { nodes, consoleLink, dataDir, preparation } = parts;
+  const nameWidth = Math.max(...nodes.map(({ name }) => name.length));
   const rows = nodes.map((node) => {
     const [color, word] = stateOf(node);
     const role = node.isLeader ? "leader" : "";
     const address = styleText("dim", `${node.clientAddress}  pid ${node.pid ?? "–"}`);
-    const name = styleText("bold", node.name);
+    const name = styleText("bold", node.name.padEnd(nameWidth));
     return `  ${name}  ${styleText(color, `● ${word.padEnd(9)}`)}  ${role.padEnd(6)}  ${address}`;
   });
   return [

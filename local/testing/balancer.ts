@@ -16,11 +16,13 @@ const quick: Partial<BalancerLimits> = {
 export async function startBalancer(
   nodes: readonly Backend[],
   limits: Partial<BalancerLimits> = {},
+  otherShards: readonly Backend[] = [],
 ): Promise<Balancer> {
   const balancer = new Balancer({
     host: "127.0.0.1",
     port: 0,
     nodes: nodes.map(({ url }) => url),
+    otherShards: otherShards.map(({ url }) => url),
     limits: { ...quick, ...limits },
   });
   await balancer.start();

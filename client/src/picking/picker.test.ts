@@ -84,7 +84,7 @@ test("a slow response moves traffic away at once, and the memory of it fades", (
 
 test("a write goes to the leader as long as that is not far dearer than another node", () => {
   const bench = createPicker();
-  bench.picker.setLeader(B);
+  bench.picker.setLeaders([B]);
   assert.deepEqual([...countPicks(bench, 50, true)], [[B, 50]]);
   const held = Array.from({ length: 200 }, () => bench.picker.pick({ preferLeader: true }));
   const atLeader = held.filter((picked) => picked.url === B).length;
@@ -94,13 +94,13 @@ test("a write goes to the leader as long as that is not far dearer than another 
 
 test("reads do not care who leads", () => {
   const bench = createPicker();
-  bench.picker.setLeader(B);
+  bench.picker.setLeaders([B]);
   assert.equal(countPicks(bench, 300).size, 3);
 });
 
 test("an unhealthy or already tried leader is not preferred", () => {
   const bench = createPicker();
-  bench.picker.setLeader(B);
+  bench.picker.setLeaders([B]);
   const avoided = bench.picker.pick({ preferLeader: true, avoid: new Set([B]) });
   assert.notEqual(avoided.url, B);
   bench.picker.report(B, "unready", "no quorum");
@@ -109,7 +109,7 @@ test("an unhealthy or already tried leader is not preferred", () => {
 
 test("a leader that is not among the endpoints is as good as none", () => {
   const bench = createPicker();
-  bench.picker.setLeader("http://elsewhere:1");
+  bench.picker.setLeaders(["http://elsewhere:1"]);
   assert.equal(bench.picker.leaderUrl, null);
 });
 

@@ -56,13 +56,18 @@ export interface PickerClock {
   random(): number;
 }
 
+/** Whether a path is about one Raft group or its members, which differ from shard to shard. */
+export function isAboutCluster(path: string): boolean {
+  return /^\/v1\/(cluster|status|maintenance)\b/.test(path);
+}
+
 const tiers: readonly EndpointHealth[] = ["ready", "unready", "unreachable"];
 
 export class Picker {
   readonly #endpoints: readonly Endpoint[];
   readonly #settings: PickerSettings;
   readonly #clock: PickerClock;
-  #leaderUrl: string | null = null;
+  #leaders: readonly string[] = [];
 
   /** @throws RangeError when there is no endpoint, one is named twice, or there are too many. */
   constructor(urls: readonly string[], settings: PickerSettings, clock: PickerClock) {
@@ -80,8 +85,14 @@ export class Picker {
     return this.#endpoints.map((endpoint) => endpoint.url);
   }
 
+  /** Of several leaders, the first in the order of the endpoints. */
   get leaderUrl(): string | null {
-    return this.#leaderUrl;
+    return this.#leaders[0] ?? null;
+  }
+
+  /** The endpoints are then in several shards, and none is the best one for all keys. */
+  get hasSeveralLeaders(): boolean {
+    return this.#leaders.length > 1;
   }
 
   /** The best endpoint for one more request; it never waits and always finds one. */
@@ -90,7 +101,7 @@ export class Picker {
     const candidates = this.#candidates(request.avoid ?? new Set(), nowMs);
     const best = this.#cheaperOfTwo(candidates, nowMs);
     const leader = request.preferLeader
-      ? candidates.find((endpoint) => endpoint.url === this.#leaderUrl)
+      ? candidates.find((endpoint) => endpoint.url === this.leaderUrl)
       : undefined;
     const isLeaderWorthIt =
       leader !== undefined &&
@@ -113,9 +124,9 @@ export class Picker {
     ).length;
   }
 
-  /** Names the leader, or null when it is not known. An unknown URL means the same as null. */
-  setLeader(url: string | null): void {
-    this.#leaderUrl = this.#endpoints.some((endpoint) => endpoint.url === url) ? url : null;
+  /** Names the known leaders. Unknown URLs are ignored. */
+  setLeaders(urls: readonly string[]): void {
+    this.#leaders = this.urls.filter((url) => urls.includes(url));
   }
 
   /** Records the result of a health check. Unknown URLs are ignored: the check came too late. */
@@ -126,7 +137,7 @@ export class Picker {
   view(): readonly EndpointView[] {
     const nowMs = this.#clock.nowMs();
     return this.#endpoints.map((endpoint) =>
-      endpoint.view(nowMs, endpoint.url === this.#leaderUrl),
+      endpoint.view(nowMs, this.#leaders.includes(endpoint.url)),
     );
   }
 

@@ -163,7 +163,9 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const reason = problem?.code ?? `status ${held.status}`;
     const speaksOfNode = problem === null ? !isHead : concernsNode(problem.code);
     this.#settle(speaksOfNode ? { type: "failed", reason } : { type: "abandoned" });
-    if (isRejection) this.#owner.attemptEnded(this, { type: "rejected", relay });
+    // Every other node would need the same shard.
+    if (isRejection && problem?.code !== "SHARD_UNAVAILABLE")
+      this.#owner.attemptEnded(this, { type: "rejected", relay });
     else relay();
   }
 

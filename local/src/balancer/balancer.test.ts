@@ -80,6 +80,27 @@ test("reads spread, writes go to the leader and follow it when it moves", async 
   assert.equal(c.received.length - before, 10);
 });
 
+test("with several shards, writes spread, and only shard 0 gets requests about members", async () => {
+  const [a, b] = [await startBackend("a"), await startBackend("b")];
+  for (const node of [a, b]) lead(node, [node]);
+  const balancer = await startBalancer([a, b], { checkTimeoutMs: 30_000 }, [b]);
+  assert.ok(balancer.status().nodes.every(({ isLeader }) => isLeader));
+  const remove = (path: string) => fetch(`${balancer.address}${path}`, { method: "DELETE" });
+  for (let i = 0; i < 5; i += 1) await remove("/v1/kv/k");
+  assert.ok(a.received.length > 0 && b.received.length > 0);
+  a.behaviour = reject("NO_LEADER");
+  for (let i = 0; i < 3; i += 1) assert.equal((await remove("/v1/cluster/members/2")).status, 503);
+  assert.equal((await remove("/v1/kv/k")).status, 200);
+});
+
+test("SHARD_UNAVAILABLE is passed on without trying another node", async () => {
+  const { a, b, balancer } = await startPair({ checkTimeoutMs: 30_000 });
+  for (const node of [a, b]) node.behaviour = reject("SHARD_UNAVAILABLE");
+  const problem = await problemOf(await fetch(`${balancer.address}/v1/kv/k`));
+  assert.equal(problem["code"], "SHARD_UNAVAILABLE");
+  assert.equal(a.received.length + b.received.length, 1);
+});
+
 test("a dead node costs no request: reads and writes go to the living one", async () => {
   const { a, b, balancer } = await startPair();
   lead(a, [a, b]);

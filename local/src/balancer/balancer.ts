@@ -34,6 +34,8 @@ export interface BalancerOptions {
   readonly port: number;
   /** Base URLs of the nodes. */
   readonly nodes: readonly string[];
+  /** Those of `nodes` that aren't in shard 0. They get no requests about the cluster itself. */
+  readonly otherShards?: readonly string[];
   /** null or left out: clients use plain HTTP. */
   readonly certificate?: CertificatePair | null;
   /** Without it, the balancer issues no tokens. */
@@ -63,6 +65,7 @@ export class Balancer {
   readonly #options: BalancerOptions;
   readonly #limits: BalancerLimits;
   readonly #picker: Picker;
+  readonly #otherShards: readonly string[];
   readonly #agent: Agent;
   readonly #health: HealthChecker;
   readonly #server: Server;
@@ -87,6 +90,7 @@ export class Balancer {
     this.#limits = { ...defaultBalancerLimits, ...options.limits };
     const clock = { nowMs: () => performance.now(), random: () => Math.random() };
     this.#picker = new Picker(options.nodes.map(toOrigin), balancerPicker, clock);
+    this.#otherShards = (options.otherShards ?? []).map(toOrigin);
     this.#budget = new RetryBudget(this.#limits);
     this.#agent = createAgent(upstreamConnections, {});
     this.#health = new HealthChecker({
@@ -223,6 +227,7 @@ export class Balancer {
       dispatcher: this.#agent,
       picker: this.#picker,
       limits: this.#limits,
+      otherShards: this.#otherShards,
       budget: this.#budget,
       counters: this.#counters,
       arrivals: this.#arrivals,

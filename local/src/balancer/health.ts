@@ -6,7 +6,7 @@
 
 import {
   createAgent,
-  leaderAmong,
+  leadersAmong,
   type Picker,
   type ProbeOutcome,
   probeReadiness,
@@ -101,7 +101,7 @@ export class HealthChecker {
     }
     node.outcome = outcome;
     picker.report(url, outcome.type, describe(outcome));
-    picker.setLeader(leaderAmong(this.findings()));
+    picker.setLeaders(leadersAmong(this.findings()));
     // A node that rejects connections may still finish its requests, or their connections break.
     if (isSilent) onSilent(url);
   }

@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import {
   type AttemptFailure,
+  isAboutCluster,
   judge,
   type Picker,
   type RequestKind,
@@ -32,6 +33,8 @@ export interface ProxyCounters {
 export interface ProxyParts {
   readonly dispatcher: Dispatcher;
   readonly picker: Picker;
+  /** The nodes that aren't in shard 0. */
+  readonly otherShards: readonly string[];
   readonly limits: BalancerLimits;
   readonly budget: RetryBudget;
   readonly counters: ProxyCounters;
@@ -61,7 +64,10 @@ export class ProxiedRequest implements AttemptOwner {
   readonly #startedMs = performance.now();
   /** The longest time that the request may have waited to be read here. */
   readonly #waitedMs: number;
-  readonly #tried = new Set<string>();
+  readonly #isAboutCluster: boolean;
+  /** The nodes that were tried, and those that must not get the request. */
+  readonly #avoided: Set<string>;
+  #attempts = 0;
   #body: RequestBody | null = null;
   #attempt: Attempt | null = null;
 
@@ -71,6 +77,8 @@ export class ProxiedRequest implements AttemptOwner {
     this.#parts = parts;
     this.#waitedMs = parts.arrivals.waitedMs(this.#startedMs);
     this.#kind = safeMethods.has(request.method ?? "") ? "read" : "write";
+    this.#isAboutCluster = isAboutCluster(request.url ?? "");
+    this.#avoided = new Set(this.#isAboutCluster ? parts.otherShards : null);
   }
 
   start(): void {
@@ -112,6 +120,7 @@ export class ProxiedRequest implements AttemptOwner {
 
   /** Writes; and reads about the cluster, of which the leader knows most. */
   #prefersLeader(): boolean {
+    if (this.#parts.picker.hasSeveralLeaders && !this.#isAboutCluster) return false;
     return this.#kind === "write" || this.#request.url?.startsWith("/v1/cluster") === true;
   }
 
@@ -122,9 +131,9 @@ export class ProxiedRequest implements AttemptOwner {
   #mayTryElsewhere(): boolean {
     const { picker, limits } = this.#parts;
     return (
-      this.#tried.size < limits.attemptsMax &&
+      this.#attempts < limits.attemptsMax &&
       this.#body?.canSend() === true &&
-      picker.countOthers(this.#tried) > 0
+      picker.countOthers(this.#avoided) > 0
     );
   }
 
@@ -135,8 +144,9 @@ export class ProxiedRequest implements AttemptOwner {
       this.#respond("NO_NODE", "no node is reachable");
       return;
     }
-    const picked = picker.pick({ preferLeader: this.#prefersLeader(), avoid: this.#tried });
-    this.#tried.add(picked.url);
+    const picked = picker.pick({ preferLeader: this.#prefersLeader(), avoid: this.#avoided });
+    this.#avoided.add(picked.url);
+    this.#attempts += 1;
     const attempt = new Attempt(picked, this, this.#kind);
     this.#attempt = attempt;
     this.#remember(attempt);

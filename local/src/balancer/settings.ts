@@ -4,6 +4,7 @@ import {
   defaultPickerSettings,
   type PickerSettings,
 } from "@kvcluster/client";
+import { NODES_MAX, SHARDS_MAX } from "../launch-settings.ts";
 
 export interface BalancerLimits {
   /** Requests under way; further ones get 503 OVERLOADED at once. */
@@ -76,4 +77,8 @@ export const checkConnections: ConnectionSettings = {
   connectionsPerEndpointMax: 2,
 };
 
-export const balancerPicker: PickerSettings = { ...defaultPickerSettings, ejectionMaxMs: 2_000 };
+export const balancerPicker: PickerSettings = {
+  ...defaultPickerSettings,
+  ejectionMaxMs: 2_000,
+  endpointsMax: SHARDS_MAX * NODES_MAX,
+};

@@ -62,6 +62,19 @@ export async function chooseClusterPorts(): Promise<Environment> {
   };
 }
 
+/** Like `chooseClusterPorts`, for up to four shards. */
+export async function chooseShardedPorts(): Promise<Environment> {
+  const choose = async (): Promise<string> => String(await choosePorts(4 * PORTS_OF_A_KIND));
+  const base = await choose();
+  return {
+    BALANCER_PORT: base,
+    HTTP_PORT_BASE: base,
+    PEER_PORT_BASE: await choose(),
+    METRICS_PORT_BASE: await choose(),
+    ETCD_PORT_BASE: await choose(),
+  };
+}
+
 /** A run of the launcher. */
 export class LocalRun {
   readonly child: ChildProcess;

@@ -130,6 +130,7 @@ test("variables out of bounds are named", async () => {
     /NODES must be .* from 1 to 9, not "0"/,
   );
   assert.match(await rejectedWith({ KV_DATA, NODES: "three" }), /NODES must be/);
+  assert.match(await rejectedWith({ KV_DATA, SHARDS: "11" }), /SHARDS must be .* from 1 to 10/);
   assert.match(await rejectedWith({ KV_DATA, BALANCER_PORT: "70000" }), /BALANCER_PORT must be/);
   assert.equal(existsSync(KV_DATA), false);
 });

@@ -1,0 +1,102 @@
+/**
+ * Changes the number of shards: declares them, and reports the moves until they're done. The state
+ * is in the store's shard map, so a start that was interrupted is simply repeated.
+ */
+import { KVClientError, type KVStoreClient } from "@kvcluster/client";
+import type { ShardAddress, ShardsResponse } from "@kvcluster/protocol";
+import { defaultFormationLimits, isTransient, poll } from "./formation.ts";
+import { LaunchError } from "./launch-error.ts";
+
+/** Enough for open watches to read a drained shard's last events. */
+const RETAIN_MS = 2_000;
+const POLL_MS = 200;
+/** After so long without progress, the user gets a hint. The store serves meanwhile. */
+const STALL_MS = 60_000;
+
+export interface ReshardingParts {
+  /** Of a single node of shard 0, so that no response has an older map than the one before. */
+  readonly client: KVStoreClient;
+  readonly print: (line: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Every method throws LaunchError if it fails or is interrupted. */
+export class Resharding {
+  readonly #parts: ReshardingParts;
+
+  constructor(parts: ReshardingParts) {
+    this.#parts = parts;
+  }
+
+  status(): Promise<ShardsResponse> {
+    const { client, signal } = this.#parts;
+    return this.#retry(() => client.admin.shards({ signal }));
+  }
+
+  /** Keeps the prefixes and the balancing of a sharded store. @param shards all but shard 0 */
+  async declare(shards: readonly ShardAddress[]): Promise<void> {
+    const { client, print, signal } = this.#parts;
+    const before = await this.status();
+    const isSharded = before.shards.length > 1;
+    const prefixes = isSharded ? (before.pendingPrefixes ?? before.prefixes) : [""];
+    const body = { shards, prefixes, balance: before.balance || !isSharded, retainMs: RETAIN_MS };
+    await this.#retry(() => client.admin.configureShards(body, { signal }));
+    if (before.shards.length === shards.length + 1) return;
+    print(`Changing the number of shards from ${before.shards.length} to ${shards.length + 1}`);
+  }
+
+  /** Returns once the map has exactly `count` shards, and each has its share of the data. */
+  async finish(count: number): Promise<void> {
+    const { print, signal } = this.#parts;
+    let shown = "";
+    let hintAtMs = performance.now() + STALL_MS;
+    const check = async (): Promise<true | null> => {
+      const status = await this.status();
+      const { shards } = status;
+      if (shards.length === count && shards.every(({ phase }) => phase === "active")) return true;
+      const line = describeProgress(status) ?? shown;
+      if (line === shown && performance.now() < hintAtMs) return null;
+      const hint = "Still waiting. Moves need free disk space; `kv shards` shows their state";
+      print(line === shown ? hint : line);
+      shown = line;
+      hintAtMs = performance.now() + STALL_MS;
+      return null;
+    };
+    const withinMs = Number.POSITIVE_INFINITY;
+    const { type } = await poll(check, { everyMs: POLL_MS, withinMs, signal });
+    if (type !== "found") throw new LaunchError("interrupted");
+  }
+
+  async #retry(call: () => Promise<ShardsResponse>): Promise<ShardsResponse> {
+    const { signal } = this.#parts;
+    let problem = "";
+    const tolerate = (error: unknown): null => {
+      if (!(error instanceof KVClientError)) throw error;
+      problem = `the shards can't be set up: ${error.message}`;
+      // A conflict may only mean that a node is restarting.
+      if (signal.aborted || isTransient(error) || error.code === "SHARDING_CONFLICT") return null;
+      throw new LaunchError(problem, { cause: error });
+    };
+    const options = { everyMs: POLL_MS, withinMs: defaultFormationLimits.responseMs, signal };
+    const outcome = await poll(() => call().catch(tolerate), options);
+    if (outcome.type === "found") return outcome.value;
+    throw new LaunchError(signal.aborted ? "interrupted" : problem);
+  }
+}
+
+/** In steps of 10 %, so that a long move doesn't flood a log. null: nothing has happened yet. */
+function describeProgress({ shards, ranges, move, lastMove }: ShardsResponse): string | null {
+  const down = shards.find(({ available }) => !available);
+  if (down !== undefined) return `Waiting for shard ${down.number}`;
+  if (move !== null) {
+    const { from, to, phase, copiedBytes, totalBytes } = move;
+    const percent = 10 * Math.floor((10 * copiedBytes) / Math.max(1, totalBytes));
+    const state = phase === "copying" ? `${percent} % copied` : phase;
+    return `Moving a range from shard ${from} to shard ${to}: ${state}`;
+  }
+  const last = shards.at(-1);
+  if (last?.phase === "draining" && !ranges.some(({ shard }) => shard === last.number)) {
+    return `Shard ${last.number} is drained, and is leaving the store`;
+  }
+  return lastMove?.phase === "canceled" ? `A move was canceled: ${lastMove.cancelReason}` : null;
+}
