@@ -53,6 +53,7 @@ export {
 } from "./picking/retry-policy.ts";
 export type {
   BatchItem,
+  BulkOptions,
   CompareAndSetResult,
   DeleteOptions,
   GetOptions,

@@ -528,7 +528,9 @@ const serverErrors = {
     status: 504,
     title: "Outcome unknown",
     retryable: false,
-    meaning: "The write timed out after it was proposed. It may or may not take effect.",
+    meaning:
+      "The write timed out after it was proposed. It may or may not take effect. " +
+      "With atomic=false, the detail may instead report that only some partitions were written.",
     action:
       "Wait until two seconds after the request's timeout, read the key, and write again with " +
       "If-Match (If-None-Match: * if the key doesn't exist).",

@@ -10,7 +10,7 @@ import { parseCount } from "../settings.ts";
 import { type CliStreams, linesOf, write } from "../streams.ts";
 import { parseBatchLine } from "./batch-input.ts";
 import { countOnce } from "./inspect.ts";
-import { rangeOf, toDocument } from "./key-value.ts";
+import { acrossPartitions, rangeOf, toDocument } from "./key-value.ts";
 import { withStops } from "./lock.ts";
 
 /** One request of an import: the fewest keys that any node accepts, and not much more bytes. */
@@ -106,7 +106,7 @@ async function importLines(session: Session, flags: ImportFlags): Promise<void> 
   let items: BatchItem[] = [];
   await session.withClient(async (client) => {
     const send = async (): Promise<void> => {
-      if (items.length > 0) await client.batch(items);
+      if (items.length > 0) await acrossPartitions((options) => client.batch(items, options));
       await progress.add(items.length, size === null ? null : bytes / Math.max(size, 1));
       next = number + 1;
       chars = 0;

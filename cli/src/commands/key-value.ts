@@ -1,6 +1,7 @@
 /** `kv put`, `get`, `delete`, `list`, `watch`, `cas`, `batch`, `txn` and `compact`. */
 
 import type {
+  BulkOptions,
   Entry,
   KeyRange,
   ListOptions,
@@ -10,6 +11,7 @@ import type {
   TransactionOperationResult,
   WatchOptions,
 } from "@kvcluster/client";
+import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { ConditionFailedError, NotFoundError, UsageError } from "../exit-codes.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
@@ -164,6 +166,16 @@ function describe(range: RangeToDelete): string {
   return `every key from ${JSON.stringify(range.start)} to before ${JSON.stringify(range.end)}`;
 }
 
+/** Tries an atomic write first, because only that is retried through a failover. */
+export async function acrossPartitions<T>(write: (options: BulkOptions) => Promise<T>): Promise<T> {
+  try {
+    return await write({});
+  } catch (error) {
+    if (!(error instanceof KVClientError && error.code === "CROSS_PARTITION")) throw error;
+    return await write({ atomic: false });
+  }
+}
+
 async function deleteKeys(
   session: Session,
   [key]: readonly string[],
@@ -182,7 +194,7 @@ async function deleteKeys(
   }
   const response = await session.withClient((client) =>
     range !== null
-      ? client.deleteRange(range)
+      ? acrossPartitions((options) => client.deleteRange(range, options))
       : client.delete(key ?? "", ifRevision === undefined ? {} : { ifRevision }),
   );
   const text = `deleted ${response.deleted} at revision ${response.revision}`;
@@ -231,13 +243,17 @@ async function compareAndSet(
   throw new ConditionFailedError(`${key} is ${now}, expected ${expected}; nothing was changed`);
 }
 
-async function batch(session: Session, words: readonly string[]): Promise<void> {
+async function batch(
+  session: Session,
+  words: readonly string[],
+  { atomic }: { readonly atomic: boolean },
+): Promise<void> {
   const isStdin = words.length === 1 && words[0] === "-";
   const items = isStdin
     ? parseBatchLines(await readAll(session.streams.stdin))
     : parseBatchWords(words, session.currentPrefix);
   if (items.length === 0) throw new UsageError("a batch needs at least one operation");
-  const response = await session.withClient((client) => client.batch(items));
+  const response = await session.withClient((client) => client.batch(items, { atomic }));
   const text = `${response.puts} put, ${response.deletes} deleted at revision ${response.revision}`;
   await session.print(response, text);
 }
@@ -308,6 +324,7 @@ function addWrites(program: Command, streams: CliStreams): void {
   program
     .command("batch <operations...>")
     .description('all or nothing: put KEY VALUE delete KEY …; "-" reads JSON lines')
+    .option("--no-atomic", "in a sharded store: all or nothing only within each partition")
     .action(actionOf(streams, batch));
   program
     .command("txn <words...>")

@@ -75,6 +75,10 @@ export class EtcdError extends Error {
     return this.message.includes("required revision has been compacted");
   }
 
+  get isCrossPartition(): boolean {
+    return this.message.includes("CROSS_PARTITION");
+  }
+
   get isWithoutLease(): boolean {
     return this.message.includes("requested lease not found");
   }

@@ -44,12 +44,13 @@ export function rangeOfPrefix(prefix: Uint8Array): Range {
   return { start: prefix.length === 0 ? new Uint8Array(1) : prefix, end: new Uint8Array(1) };
 }
 
-async function readPage(
-  client: EtcdClient,
-  { start, end }: Range,
-  at: { readonly limit: number; readonly revision: bigint },
-): Promise<RangeResponse> {
-  return await client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], {
+interface PageLimits {
+  readonly limit: number;
+  readonly revision: bigint;
+}
+
+function toRangeRequest({ start, end }: Range, at: PageLimits): RangeRequest {
+  return {
     key: start,
     rangeEnd: end,
     limit: BigInt(at.limit),
@@ -63,7 +64,29 @@ async function readPage(
     maxModRevision: 0n,
     minCreateRevision: 0n,
     maxCreateRevision: 0n,
-  });
+  };
+}
+
+function readPage(client: EtcdClient, range: Range, at: PageLimits): Promise<RangeResponse> {
+  const request = toRangeRequest(range, at);
+  return client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], request);
+}
+
+function transact(client: EtcdClient, branches: Partial<TxnRequest>): Promise<TxnResponse> {
+  const request = { compare: [], success: [], failure: [], ...branches };
+  return client.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse], request);
+}
+
+/** Whether a range spans partitions of a sharded store. Needs no `admin` verb, and reads no key. */
+export async function spansPartitions(client: EtcdClient, range: Range): Promise<boolean> {
+  const value = toRangeRequest(range, { limit: 1, revision: 0n });
+  try {
+    await transact(client, { failure: [{ request: { $case: "requestRange", value } }] });
+    return false;
+  } catch (error) {
+    if (error instanceof EtcdError && error.isCrossPartition) return true;
+    throw error;
+  }
 }
 
 /** @param revision 0: the newest */
@@ -224,9 +247,13 @@ export class Writer {
   #bytes = 0;
   /** The `createdAt` of the waiting creations. */
   #createdAt: bigint | null = null;
+  readonly #isSharded: boolean;
+  /** The highest revision that it has written. */
+  #revision = 0n;
 
   /** @param copyLease called if the target lacks a lease; false: it has ended in the source, too */
-  constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>) {
+  constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>, isSharded: boolean) {
+    this.#isSharded = isSharded;
     this.#client = client;
     this.#copyLease = copyLease;
   }
@@ -244,22 +271,44 @@ export class Writer {
   }
 
   async flush(): Promise<void> {
-    let writes: readonly Write[] = [...this.#waiting.values()];
+    const writes = [...this.#waiting.values()];
     this.#waiting = new Map();
     this.#bytes = 0;
     this.#createdAt = null;
-    for (let tries = 1; writes.length > 0; tries += 1) {
-      const request = { compare: [], success: writes.map(toOperation), failure: [] };
-      const codecs = [TxnRequest, TxnResponse] as const;
+    await this.#commit(writes);
+  }
+
+  async #commit(all: readonly Write[]): Promise<void> {
+    if (this.#isSharded) await this.#keepOrder(all);
+    for (let [tries, writes] = [1, all]; writes.length > 0; tries += 1) {
       try {
-        await this.#client.call("etcdserverpb.KV/Txn", codecs, request);
+        const { header } = await transact(this.#client, { success: writes.map(toOperation) });
+        if (header && header.revision > this.#revision) this.#revision = header.revision;
         return;
       } catch (error) {
+        const isCrossing = error instanceof EtcdError && error.isCrossPartition;
+        if (isCrossing && writes.length > 1) return await this.#commitHalves(writes);
         const isWithoutLease = error instanceof EtcdError && error.isWithoutLease;
         if (!isWithoutLease || tries === LEASE_TRIES_MAX) throw explain(error, writes);
         writes = await this.#withoutEnded(writes);
       }
     }
+  }
+
+  /** etcd's API has no `atomic=false`, and doesn't show where partitions end. */
+  async #commitHalves(writes: readonly Write[]): Promise<void> {
+    const sorted = writes.toSorted((one, other) => Buffer.compare(keyOf(one), keyOf(other)));
+    await this.#commit(sorted.splice(0, sorted.length >> 1));
+    await this.#commit(sorted);
+  }
+
+  /** A later write on another shard could get a lower revision, but not one that was read there. */
+  async #keepOrder(writes: readonly Write[]): Promise<void> {
+    const creation = writes.find((write) => write.type === "put" && write.createdAt !== null);
+    if (creation === undefined) return;
+    await readKey(this.#client, keyOf(creation), this.#revision).catch((error: unknown) => {
+      if (!(error instanceof EtcdError && error.isCompacted)) throw error;
+    });
   }
 
   /** A lease can end while its keys wait here, and then they are gone as well. */

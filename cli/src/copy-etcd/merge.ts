@@ -13,6 +13,7 @@ import {
   pairKeys,
   readKey,
   readKeys,
+  spansPartitions,
   type Write,
   Writer,
 } from "./etcd-keys.ts";
@@ -70,6 +71,7 @@ export class Merge implements Copy {
   readonly #copied = new Set<string>();
   #revision = 0n;
   #changed = 0;
+  #isSharded = false;
 
   constructor(options: MergeOptions) {
     this.#options = options;
@@ -103,6 +105,7 @@ export class Merge implements Copy {
 
   /** The comparison also drains the lag: it writes whatever `follow` hasn't replayed. */
   async synchronize(): Promise<Compared> {
+    this.#isSharded = await spansPartitions(this.#options.target, this.#options.source.range);
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       try {
         return await this.#converge(await this.#options.source.newestRevision());
@@ -217,8 +220,10 @@ export class Merge implements Copy {
 
   /** One for each task: what an interrupted one hasn't written is out of date. */
   #createWriter(): Writer {
-    return new Writer(this.#options.target, (lease) =>
-      this.#leases.copyAgain(lease, performance.now()),
+    return new Writer(
+      this.#options.target,
+      (lease) => this.#leases.copyAgain(lease, performance.now()),
+      this.#isSharded,
     );
   }
 

@@ -56,9 +56,9 @@ export interface PickerClock {
   random(): number;
 }
 
-/** Whether a path is about one Raft group or its members, which differ from shard to shard. */
+/** Whether a path is about the Raft group of whichever node gets it. */
 export function isAboutCluster(path: string): boolean {
-  return /^\/v1\/(cluster|status|maintenance)\b/.test(path);
+  return /^\/v1\/(cluster|status|maintenance)\b/.test(path) && !/[?&]shard=/.test(path);
 }
 
 const tiers: readonly EndpointHealth[] = ["ready", "unready", "unreachable"];

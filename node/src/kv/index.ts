@@ -11,6 +11,7 @@ export {
   readsRange,
 } from "./apply/apply.ts";
 export { isGuest, LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
+export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, StateView } from "./apply/state.ts";

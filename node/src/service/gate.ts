@@ -351,7 +351,8 @@ export class Gate {
    * write when it's proposed. If the request only reads, the port rejects proposals.
    *
    * @param permissions at least one
-   * @param reads `atomicRead` if even a request without writes must stay in one partition
+   * @param span by default, only writes must stay in one partition. With `atomicRead`, reads must,
+   * too. With `splitWrite`, a batch or range delete needn't.
    * @throws ReplicaError CROSS_PARTITION
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN, OVERLOADED (the audit log is full), or as
    * `requireServing`
@@ -359,12 +360,14 @@ export class Gate {
   authorize(
     caller: Caller,
     permissions: readonly Permission[],
-    reads: "read" | "atomicRead" = "read",
+    span: "read" | "atomicRead" | "splitWrite" = "read",
   ): ReplicaPort {
     this.#check(caller, permissions);
+    const [reads, access] =
+      span === "splitWrite" ? (["read", span] as const) : ([span, "write"] as const);
     const replica = permissions.every(isRead)
       ? (this.#routed(permissions, reads, null) ?? this.#localReader())
-      : this.#writePort(caller, permissions, permissions.some(isWrite));
+      : this.#writePort(caller, permissions, { access, isCharged: permissions.some(isWrite) });
     // The data is incomplete. Administrators may read it, to verify it.
     if (this.#driver(null).isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
       throw rejectionOf("IMPORT_IN_PROGRESS", 0);
@@ -396,7 +399,7 @@ export class Gate {
    */
   authorizeLeases(caller: Caller): ReplicaPort {
     this.authorizeVerb(caller, "write");
-    return this.#writePort(caller, [], true);
+    return this.#writePort(caller, [], { access: "write", isCharged: true });
   }
 
   /**
@@ -463,10 +466,14 @@ export class Gate {
     return this.#reading;
   }
 
-  /** @param isCharged the writes count against the caller's allowance while the disk is filling */
-  #writePort(caller: Caller, permissions: readonly Permission[], isCharged: boolean): ReplicaPort {
+  /** With `isCharged`, the writes count against the caller's allowance on a filling disk. */
+  #writePort(
+    caller: Caller,
+    permissions: readonly Permission[],
+    { access, isCharged }: Pick<RoutedRequest, "access"> & { readonly isCharged: boolean },
+  ): ReplicaPort {
     const writer = isCharged ? caller.identity : null;
-    const port = this.#routed(permissions, "write", writer) ?? this.#localWriter(writer);
+    const port = this.#routed(permissions, access, writer) ?? this.#localWriter(writer);
     return this.#audit === null ? port : new AuditedReplica(port, this.#audit, actorOf(caller));
   }
 

@@ -272,12 +272,12 @@ test(
     // As on a busy machine, where the response comes before the event.
     await page.evaluate('addEventListener("close", (event) => event.stopPropagation(), true)');
     let requests = 0;
-    await page.route("**/v1/batch", async (route) => {
+    await page.route("**/v1/batch*", async (route) => {
       requests += 1;
       await page.getByRole("button", { name: "Cancel" }).click();
       await route.continue();
     });
-    const responded = page.waitForResponse("**/v1/batch");
+    const responded = page.waitForResponse("**/v1/batch*");
     await page.getByRole("button", { name: "Import 301 keys" }).click();
     await (await responded).finished();
     // The page has the response, and would have sent the next request by now.

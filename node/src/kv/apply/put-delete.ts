@@ -144,7 +144,7 @@ export function recordAfter(
 // Maps each byte to a distinct character, so strings are equal exactly if the keys are.
 const singleByte = new TextDecoder("latin1");
 
-function hasDuplicateKey(operations: readonly { readonly key: Uint8Array }[]): boolean {
+export function hasDuplicateKey(operations: readonly { readonly key: Uint8Array }[]): boolean {
   const count = operations.length;
   // Keys with different hashes are different. Strings of them cost ten times as much.
   if (new Set(operations.map(({ key }) => hashOf(key))).size === count) return false;

@@ -1,6 +1,7 @@
 /** Imports from etcd: authorizes, limits and encrypts the steps that kv/apply/import.ts applies. */
 import type { LimitsConfig } from "../../config/index.ts";
 import type { ImportCommand, ImportedChange, ImportState, ImportStep } from "../../kv/index.ts";
+import type { ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Permission } from "../authorization.ts";
 import { ADMIN_PERMISSIONS, type Caller, type Gate } from "../gate.ts";
@@ -40,7 +41,7 @@ export class Imports {
    * @throws ReplicaError
    */
   async progress(caller: Caller): Promise<{ revision: number; state: ImportState | undefined }> {
-    await this.#gate.authorize(caller, PERMISSIONS).readBarrier(caller.deadlineMs);
+    await this.#authorize(caller).readBarrier(caller.deadlineMs);
     const { revision, settings } = this.#gate.replicaForAdmin(caller).status().state;
     return { revision, state: settings.import };
   }
@@ -50,7 +51,7 @@ export class Imports {
    * @throws ApiError IMPORT_CONFLICT, IMPORT_INVALID, SEALING_KEY_MISSING, or ReplicaError
    */
   async apply(caller: Caller, command: ImportCommand): Promise<void> {
-    const replica = this.#gate.authorize(caller, PERMISSIONS);
+    const replica = this.#authorize(caller);
     const { run, step } = command;
     checkLimit("the run's ID", run.length, NAME_CHARS_MAX);
     if ("source" in step) checkLimit("the source's ID", step.source.length, NAME_CHARS_MAX);
@@ -63,6 +64,13 @@ export class Imports {
     const sealed = { ...command, step: await this.#sealStep(step) };
     const result = await replica.propose(sealed, caller.deadlineMs);
     if (result.type === "failed") throw rejectionOf(result.code, result.revision);
+  }
+
+  #authorize(caller: Caller): ReplicaPort {
+    if (!this.#gate.isSharded) return this.#gate.authorize(caller, PERMISSIONS);
+    this.#gate.authorizeVerb(caller, "admin");
+    const remedy = "import into an unsharded store, and add the shards afterwards";
+    throw new ApiError("CROSS_PARTITION", `a sharded store can't keep revisions: ${remedy}`);
   }
 
   async #sealStep(step: ImportStep): Promise<ImportStep> {

@@ -120,13 +120,25 @@ export class Keys {
    * Applies a write atomically. After an error nothing has changed, unless its outcome is
    * "unknown".
    *
+   * @param isAtomic false lets a batch or range delete span partitions. Each is all or nothing.
    * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE, DUPLICATE_KEY,
    * CONDITION_FAILED, KEY_NOT_FOUND, RANGE_TOO_LARGE, LEASE_NOT_FOUND, LEASE_FULL, QUOTA_EXCEEDED,
    * IDEMPOTENCY_KEY_REUSED; for a compaction REVISION_COMPACTED, REVISION_IN_FUTURE
    */
-  async write<W extends Write>(caller: Caller, write: W): Promise<ResultOf<W["type"]>> {
+  async write<W extends Write>(
+    caller: Caller,
+    write: W,
+    isAtomic = true,
+  ): Promise<ResultOf<W["type"]>> {
+    if (!isAtomic && caller.idempotency !== undefined) {
+      throw new ApiError(
+        "UNSUPPORTED_HEADER",
+        "Idempotency-Key can't be combined with atomic=false",
+      );
+    }
     checkSizes(write, this.#limits);
-    const replica = this.#gate.authorize(caller, permissionsFor(write));
+    const span = isAtomic ? undefined : "splitWrite";
+    const replica = this.#gate.authorize(caller, permissionsFor(write), span);
     const leases = leasesOf(write);
     const repeated = leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
     return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));

@@ -17,11 +17,13 @@ import {
   keyInterval,
   LAST,
   leasedPuts,
+  owns,
   type Partition,
   partitionOf,
   prefixInterval,
   type Revision,
   type ShardMap,
+  toBound,
   toInterval,
   toRevision,
 } from "../../kv/index.ts";
@@ -47,6 +49,7 @@ import type { ShardClient } from "../rpc/shard-client.ts";
 import { type Deadline, READ_MS, tolerate } from "../tasks.ts";
 import type { ShardedLeases } from "./leases.ts";
 import { first, type Reads } from "./reads.ts";
+import { SplitWrite } from "./split-write.ts";
 import { highestRevision, shardsOf, stateOf, type Topology } from "./topology.ts";
 
 export interface Router {
@@ -59,8 +62,8 @@ export interface Router {
 export interface RoutedRequest {
   /** None: the request is about leases or the whole store, and goes to shard 0. */
   readonly ranges: readonly KeySpan[];
-  /** Only `read` may span partitions, and only `write` may propose. */
-  readonly access: "read" | "atomicRead" | "write";
+  /** Only `read` and `splitWrite` may span partitions, and only writes may propose. */
+  readonly access: "read" | "atomicRead" | "write" | "splitWrite";
   /** The client whose disk allowance its proposals count against. */
   readonly writer: ClientIdentity | null;
 }
@@ -100,7 +103,9 @@ export class RoutedReplica implements ReplicaPort {
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
     const { access, writer } = this.#request;
     // It would bypass both the authorizer and the audit log.
-    if (access !== "write") throw new Error(`a read proposed a ${command.type}`);
+    if (access !== "write" && access !== "splitWrite") {
+      throw new Error(`a read proposed a ${command.type}`);
+    }
     const topology = this.#topology;
     const deadline = topology.deadline(deadlineMs);
     if (command.type === "compact") return await this.#compact(command.revision, deadline);
@@ -108,6 +113,7 @@ export class RoutedReplica implements ReplicaPort {
     const call = { command: anchored(command, this.#scope?.start ?? LAST), writer };
     const puts = leasedPuts(command);
     if (puts.length > 0) await this.#router.leases.prepare(puts, deadline);
+    if (access === "splitWrite") return await this.#split(command, deadline);
     for (;;) {
       const shard = this.#writableOwner();
       if (shard !== null) {
@@ -163,6 +169,7 @@ export class RoutedReplica implements ReplicaPort {
 
   getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords> {
     const deadline = this.#topology.deadline(READ_MS);
+    if (this.#request.access === "splitWrite") return this.#getLeading(keys, deadline);
     return this.#atOwners(deadline, (shards) => first(shards).call("getMany", keys, deadline));
   }
 
@@ -250,7 +257,7 @@ export class RoutedReplica implements ReplicaPort {
     const { access, ranges } = this.#request;
     const isKey = ranges.length === 1 && ranges[0]?.end === null;
     const intervals = isKey ? this.#intervals : this.#intervals.filter(hasKeys);
-    const isAtomic = !isKey && isSharded && access !== "read";
+    const isAtomic = !isKey && isSharded && access !== "read" && access !== "splitWrite";
     const crossing = isAtomic ? findCrossing(map.prefixes, intervals) : null;
     if (crossing !== null) {
       const names = crossing.map(describePartition).join(" and ");
@@ -290,6 +297,28 @@ export class RoutedReplica implements ReplicaPort {
       // A compaction can overtake the common revision.
       if (result.type !== "failed" || floor === this.#topology.revision) return result;
     }
+  }
+
+  #split(whole: Command, deadline: Deadline): Promise<CommandResult> {
+    if (whole.type !== "batch" && whole.type !== "deleteRange") {
+      throw new Error(`a ${whole.type} can't be split`);
+    }
+    const { writer } = this.#request;
+    const propose = async (shard: ShardClient, command: Command): Promise<CommandResult | null> => {
+      const result = await shard.call("propose", { command, writer }, deadline);
+      return result.type === "failed" && this.#isRetried(shard, result.code) ? null : result;
+    };
+    return new SplitWrite(whole, { topology: this.#topology, deadline, propose }).run();
+  }
+
+  /** Reads the keys up to the first one that has another owner. */
+  #getLeading(keys: readonly Uint8Array[], deadline: Deadline): Promise<CurrentRecords> {
+    const intervalOf = (key: Uint8Array): Interval => keyInterval(toBound(key));
+    return this.#router.reads.atOwners(intervalOf(first(keys)), deadline, (pieces) => {
+      const { shard } = first(pieces);
+      const end = keys.findIndex((key) => !owns(stateOf(shard), intervalOf(key)));
+      return shard.call("getMany", end < 0 ? keys : keys.slice(0, end), deadline);
+    });
   }
 
   #writableOwner(): ShardClient | null {

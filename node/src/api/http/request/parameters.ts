@@ -31,6 +31,11 @@ export const revisionParameter: Type.TInteger = Type.Integer({
   description: "Revision to read at. Defaults to the current one",
 });
 
+/** Of batches and range deletes. */
+export const atomicParameter: Type.TBoolean = Type.Boolean({
+  description: "false: may span the partitions of a sharded store, each of which is all or nothing",
+});
+
 /** Returns null for a linearizable read, the default. @throws ApiError INVALID_PARAMETER */
 export function readStaleLimit(query: QueryOf<StalenessParameters>): StaleLimit | null {
   const maxAgeMs = query.maxStaleness ?? null;

@@ -24,6 +24,7 @@ import {
 import { idempotencyHeaders } from "../request/idempotency.ts";
 import {
   ageHeaders,
+  atomicParameter,
   type ListRange,
   rangeParameters,
   readRange,
@@ -60,6 +61,7 @@ const deleteParameters = {
   start: binary("First key, inclusive"),
   end: binary("Last key, exclusive"),
   all: Type.Boolean({ description: "Deletes every key in the store" }),
+  atomic: atomicParameter,
 };
 type DeleteQuery = QueryOf<typeof deleteParameters>;
 
@@ -187,11 +189,12 @@ async function respondToDeleteRange({
   query,
   limits,
 }: Call<DeleteQuery>): Promise<Response> {
-  const { revision, count } = await service.keys.write(caller, {
+  const write = {
     type: "deleteRange",
     ...readRangeToDelete(query),
     ...rangeLimitsOf(limits),
-  });
+  } as const;
+  const { revision, count } = await service.keys.write(caller, write, query.atomic);
   return jsonResponse({ revision, deleted: count }, 200, [headers.revision, String(revision)]);
 }
 

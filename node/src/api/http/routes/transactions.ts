@@ -28,6 +28,7 @@ import {
 } from "../../../service/index.ts";
 import { idempotencyHeaders } from "../request/idempotency.ts";
 import { decodeBase64, keyFromJson } from "../request/keys.ts";
+import { atomicParameter } from "../request/parameters.ts";
 import { jsonPieces, type Lazy } from "../response/json-pieces.ts";
 import {
   type Call,
@@ -50,14 +51,17 @@ function decodeOperation(operation: BatchOperation, index: number): PutOperation
   return { type: "put", key, value, ...leaseOfPut(operation.lease, `${where}.lease`) };
 }
 
-async function respondToBatch(call: Call<object, BatchRequest>): Promise<Response> {
-  const { service, caller } = call;
+async function respondToBatch(
+  call: Call<{ readonly atomic?: boolean }, BatchRequest>,
+): Promise<Response> {
+  const { service, caller, query } = call;
   const endsAt = performance.now() + caller.deadlineMs;
   // Megabytes at once would hold up everything else.
   const operations = await service.scheduler.bodies.map(call.body.operations, decodeOperation);
   const deadlineMs = Math.max(1, endsAt - performance.now());
   const write = { type: "batch", operations } as const;
-  const { revision, puts, deletes } = await service.keys.write({ ...caller, deadlineMs }, write);
+  const timed = { ...caller, deadlineMs };
+  const { revision, puts, deletes } = await service.keys.write(timed, write, query.atomic);
   return jsonResponse({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
 }
 
@@ -207,6 +211,7 @@ export const transactionRoutes: readonly Route[] = [
     mutates: true,
     schema: {
       summary: "Apply many puts and deletes atomically, in one revision",
+      querystring: { atomic: atomicParameter },
       headers: idempotencyHeaders,
       body: batchRequestSchema,
       response: { 200: batchResponseSchema },

@@ -1,0 +1,164 @@
+/**
+ * A batch or range delete with `atomic=false`. Each shard applies all of its part in one log entry.
+ * No partition has two owners, so each one changes atomically.
+ */
+import {
+  acceptsWrites,
+  type Command,
+  type CommandResult,
+  type DeleteOperation,
+  fromBound,
+  hasDuplicateKey,
+  type Interval,
+  keyInterval,
+  type PutOperation,
+  toBound,
+  toInterval,
+  toRevision,
+} from "../../kv/index.ts";
+import { ReplicaError } from "../../replica/index.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { codeOf, type Deadline } from "../tasks.ts";
+import { stateOf, type Topology } from "./topology.ts";
+
+type Splittable = Extract<Command, { readonly type: "batch" | "deleteRange" }>;
+type Failed = Extract<CommandResult, { readonly type: "failed" }>;
+
+/** One operation of a batch, or a piece of the range to delete. */
+interface Item extends Interval {
+  readonly operation?: PutOperation | DeleteOperation;
+}
+
+export interface SplitPorts {
+  readonly topology: Topology;
+  readonly deadline: Deadline;
+  /** Returns null if the command had no effect, and must be routed again. */
+  readonly propose: (shard: ShardClient, command: Command) => Promise<CommandResult | null>;
+}
+
+export class SplitWrite {
+  readonly #command: Splittable;
+  readonly #ports: SplitPorts;
+  readonly #total = { revision: 0, puts: 0, deletes: 0 };
+  readonly #errors: unknown[] = [];
+  #failed: Failed | null = null;
+
+  constructor(command: Splittable, ports: SplitPorts) {
+    this.#command = command;
+    this.#ports = ports;
+  }
+
+  /**
+   * The result has the highest revision of the parts.
+   * @throws ReplicaError OUTCOME_UNKNOWN for any failure after a part has changed something
+   */
+  async run(): Promise<CommandResult> {
+    const command = this.#command;
+    if (command.type === "batch" && hasDuplicateKey(command.operations)) {
+      const revision = toRevision(this.#ports.topology.revision);
+      return { type: "failed", code: "DUPLICATE_KEY", revision, current: toRevision(0) };
+    }
+    await this.#applyAll().catch((error: unknown) => this.#errors.push(error));
+    if (this.#hasFailed) return this.#failure();
+    const revision = toRevision(this.#total.revision || this.#ports.topology.revision);
+    return command.type === "batch"
+      ? { type: "batch", ...this.#total, revision }
+      : { type: "deleted", revision, count: this.#total.deletes };
+  }
+
+  get #hasFailed(): boolean {
+    return this.#failed !== null || this.#errors.length > 0;
+  }
+
+  async #applyAll(): Promise<void> {
+    const { topology, deadline } = this.#ports;
+    for (let items = itemsOf(this.#command); ; ) {
+      const parts = byOwner(topology, items);
+      if (typeof parts !== "string") {
+        const left = Array.from(parts, ([shard, part]) => this.#apply(shard, part));
+        items = (await Promise.all(left)).flat();
+      }
+      const key = typeof parts === "string" ? parts : items[0]?.start;
+      if (key === undefined || this.#hasFailed) return;
+      await topology.awaitOwner(key, deadline);
+    }
+  }
+
+  /** Never throws: the other parts must end before the response. @returns what to route again */
+  async #apply(shard: ShardClient, part: readonly Item[]): Promise<readonly Item[]> {
+    try {
+      const result = await this.#ports.propose(shard, commandFor(this.#command, part));
+      if (result === null) return part;
+      if (result.type === "failed") this.#failed ??= result;
+      else this.#count(result);
+    } catch (error) {
+      this.#errors.push(error);
+    }
+    return [];
+  }
+
+  #count(result: CommandResult): void {
+    const total = this.#total;
+    total.revision = Math.max(total.revision, result.revision);
+    if (result.type === "transaction") total.deletes += result.changes;
+    if (result.type !== "batch") return;
+    total.puts += result.puts;
+    total.deletes += result.deletes;
+  }
+
+  /** Every other error than OUTCOME_UNKNOWN promises that nothing has changed. */
+  #failure(): Failed {
+    const isUncertain = (error: unknown): boolean =>
+      !(error instanceof ReplicaError) || error.code === "OUTCOME_UNKNOWN";
+    const error = this.#errors.find(isUncertain) ?? this.#errors[0];
+    const changes = this.#total.puts + this.#total.deletes;
+    // An error without a code is a bug, which must reach the log.
+    const code = error === undefined ? this.#failed?.code : codeOf(error);
+    if (changes > 0 && code !== "") {
+      const why = error instanceof ReplicaError ? `${code} (${error.message})` : code;
+      const done = `the request was partly applied (changed keys: at least ${changes})`;
+      throw new ReplicaError("OUTCOME_UNKNOWN", `${done}; another part failed with ${why}`);
+    }
+    if (error !== undefined || this.#failed === null) throw error;
+    return this.#failed;
+  }
+}
+
+function itemsOf(command: Splittable): readonly Item[] {
+  return command.type === "batch"
+    ? command.operations.map((operation) => ({ ...keyInterval(toBound(operation.key)), operation }))
+    : [toInterval(command)];
+}
+
+/** @returns each shard's part, or a key that can't be written now, so that nothing is begun */
+function byOwner(
+  topology: Topology,
+  items: readonly Item[],
+): ReadonlyMap<ShardClient, readonly Item[]> | string {
+  const parts = new Map<ShardClient, Item[]>();
+  for (const item of items) {
+    const pieces = topology.route(item);
+    if (typeof pieces === "string") return pieces;
+    for (const { shard, start, end } of pieces) {
+      if (shard.isDown) throw shard.unavailable();
+      if (!acceptsWrites(stateOf(shard), { start, end })) return start;
+      const part = parts.get(shard) ?? [];
+      part.push({ ...item, start, end });
+      parts.set(shard, part);
+    }
+  }
+  return parts;
+}
+
+function commandFor(whole: Splittable, part: readonly Item[]): Command {
+  if (whole.type === "batch") {
+    return { type: "batch", operations: part.flatMap(({ operation }) => operation ?? []) };
+  }
+  // A transaction, because the default partition can have several ranges.
+  const success = part.map(({ start, end }) => {
+    const range = { start: fromBound(start), end: fromBound(end) };
+    return { type: "delete", range, returnsPrevious: false } as const;
+  });
+  const { keysMax, bytesMax } = whole;
+  return { type: "transaction", comparisons: [], success, failure: [], keysMax, bytesMax };
+}

@@ -1,0 +1,171 @@
+/** Writes over several partitions: `atomic=false`, and the commands of `kv` that need them. */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, type TestContext, test } from "node:test";
+import { type BatchItem, mintToken } from "@kvcluster/client";
+import { prepareMove, put } from "../etcd/copy.test-kit.ts";
+import { DEADLINE } from "../harness/cluster.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
+import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
+import { kv, makeDirectory } from "../local/launched.test-kit.ts";
+
+const SPLIT = { atomic: false };
+const DELETE_MAX = 1000;
+const policiesFile = join(makeDirectory(), "policies.json");
+const policies = { policies: [], quotas: [{ prefix: "p/q", keys: 3 }] };
+writeFileSync(policiesFile, JSON.stringify(policies), { mode: 0o600 });
+const limits = { batchOperationsMax: 2 * DELETE_MAX, rangeDeleteKeysMax: DELETE_MAX };
+const settings = { limits, auth: { policiesFile } };
+const store = new ShardedStore(2, { nodes: 1, servesEtcd: true, settings });
+
+before(() =>
+  store.check(async () => {
+    await store.form();
+    await store.configure(2, { prefixes: ["p/"] });
+    for (const prefix of ["p/b", "p/qb"]) await store.move(prefix, 1);
+  }),
+);
+after(() => store.destroy());
+
+/** Each starts with an empty store. */
+function scenario(title: string, run: (t: TestContext) => Promise<void>): void {
+  test(title, DEADLINE, (t) =>
+    store.check(async () => {
+      await store.via(0).deleteRange({ all: true }, SPLIT);
+      await run(t);
+    }),
+  );
+}
+
+function puts(...keys: readonly string[]): readonly BatchItem[] {
+  return keys.map((key) => ({ type: "put", key, value: "v" }));
+}
+
+function numbered(prefix: string, length: number): readonly string[] {
+  return Array.from({ length }, (_, at) => `${prefix}${at}`);
+}
+
+function entries() {
+  return Array.fromAsync(store.via(0).list());
+}
+
+scenario("2,000 partitions take one revision on each shard", async () => {
+  const keys = [...numbered("p/a", DELETE_MAX), ...numbered("p/b", DELETE_MAX)];
+  const response = await store.via(1).batch(puts(...keys), SPLIT);
+  const revisions = new Set((await entries()).map(({ modRevision }) => modRevision));
+  assert.equal(revisions.size, 2);
+  assert.deepEqual(response, { revision: Math.max(...revisions), puts: keys.length, deletes: 0 });
+  assert.equal((await store.via(1).deleteRange({ prefix: "p/" }, SPLIT)).deleted, keys.length);
+});
+
+scenario("the default partition is deleted atomically, around another shard's keys", async () => {
+  const client = store.via(1);
+  const { revision } = await client.batch(puts("a", "p/b", "z"), SPLIT);
+  await client.deleteRange({ all: true }, SPLIT);
+  for await (const { changes } of client.watch({ prefix: "", revision, only: "delete" })) {
+    const keys = changes.map(({ key }) => Buffer.from(key).toString());
+    if (keys[0] !== "p/b") return assert.deepEqual(keys, ["a", "z"]);
+  }
+});
+
+scenario("an invalid or forbidden request changes no partition", async () => {
+  const client = store.via(0);
+  await assert.rejects(client.batch(puts("p/a", "p/b", "p/b"), SPLIT), { code: "DUPLICATE_KEY" });
+  const secret = Buffer.from(readFileSync(store.shard(0).secrets.tokenSecret, "utf8").trim());
+  const send = async (prefix: string, second: object, more: object = {}): Promise<unknown> => {
+    const grants = [{ prefix, verbs: ["write"] }] as const;
+    const authorization = `Bearer ${mintToken({ secret, subject: "anna", ttlSeconds: 600, grants })}`;
+    const first = { type: "put", key: "p/a", value: "" };
+    const response = await fetch(`${store.nodes[0]?.clientAddress}/v1/batch?atomic=false`, {
+      method: "POST",
+      headers: { authorization, "content-type": "application/json", ...more },
+      body: JSON.stringify({ operations: [first, { ...first, key: "p/b", ...second }] }),
+    });
+    return Object(await response.json()).code;
+  };
+  assert.equal(await send("p/a", {}), "FORBIDDEN");
+  assert.equal(await send("", { lease: "7" }), "LEASE_NOT_FOUND");
+  assert.equal(await send("", {}, { "idempotency-key": "once" }), "UNSUPPORTED_HEADER");
+  assert.deepEqual(await entries(), []);
+});
+
+scenario("a quota counts the whole batch, and the keys that it replaces on any shard", async () => {
+  const write = (...keys: readonly string[]) => store.via(0).batch(puts(...keys), SPLIT);
+  await assert.rejects(write("p/qa", "p/qb", "p/qc", "p/qd"), { code: "QUOTA_EXCEEDED" });
+  await write("p/qa", "p/qb", "p/qc");
+  await eventually("the quota is full", async () => {
+    return (await store.via(0).admin.accessRules()).quotas[0]?.used.keys === 3;
+  });
+  await write("p/qa", "p/qb", "p/qc");
+});
+
+scenario("an error after a partial success says so", async () => {
+  const client = store.via(0);
+  await client.batch(puts("p/a", ...numbered("p/b", DELETE_MAX + 1)), SPLIT);
+  const partial = { code: "OUTCOME_UNKNOWN", message: /partly applied.*RANGE_TOO_LARGE/ };
+  await assert.rejects(client.deleteRange({ prefix: "p/" }, SPLIT), partial);
+  await assert.rejects(client.deleteRange({ prefix: "p/" }, SPLIT), { code: "RANGE_TOO_LARGE" });
+  assert.equal((await entries()).length, DELETE_MAX + 1);
+  await client.delete("p/b0");
+});
+
+scenario("each part is applied exactly once while ranges move", async () => {
+  let [isMoving, batches] = [true, 0];
+  const write = async (via: number): Promise<void> => {
+    for (const client = store.via(via); isMoving; batches += 1) {
+      await client.batch(puts("p/a", "p/b", "p/m"), SPLIT);
+    }
+  };
+  const move = async (): Promise<void> => {
+    try {
+      for (const shard of [1, 0, 1, 0]) await store.move("p/m", shard);
+    } finally {
+      isMoving = false;
+    }
+  };
+  await Promise.all([move(), ...[0, 1, 0, 1].map(write)]);
+  assert.deepEqual(
+    (await entries()).map(({ version }) => version),
+    [batches, batches, batches],
+  );
+});
+
+scenario("kv imports and deletes over partitions, and a batch only if it's told to", async () => {
+  const KV_ENDPOINTS = store.nodes.map(({ clientAddress }) => clientAddress).join();
+  const env = { KV_ENDPOINTS, KV_TOKEN: await store.shard(0).adminToken() };
+  const stdin = puts("p/a", "p/b")
+    .map((item) => JSON.stringify(item))
+    .join("\n");
+  const run = async (...args: readonly string[]): Promise<string> => {
+    const { stdout, stderr } = await kv(args, { env, stdin });
+    return stdout + stderr;
+  };
+  await run("import");
+  assert.match(await run("delete", "--all", "--yes"), /deleted 2/);
+  assert.match(await run("batch", "-"), /CROSS_PARTITION/);
+  assert.match(await run("batch", "--no-atomic", "-"), /2 put/);
+});
+
+scenario("kv copy-etcd splits transactions, and keeps the order of creation", async (t) => {
+  const { source, copy } = await prepareMove(store.shard(0), t);
+  // Shard 0 writes more often, so its revisions run ahead.
+  const keys = Array.from({ length: 60 }, (_, at) => `p/${at % 4 === 3 ? "b" : "a"}${at}`);
+  for (const key of keys) await source.write(put(key));
+  await source.write(put("p/x"), put("p/b"), put("z"));
+  assert.match(await copy().exits(0), /because the target is sharded.*63 keys are the same/s);
+  const copied = (await entries()).sort((a, b) => a.createRevision - b.createRevision);
+  assert.deepEqual(
+    copied.slice(0, keys.length).map((one) => one.keyText()),
+    keys,
+  );
+});
+
+scenario("nothing is written if a shard is known to be down", async () => {
+  const client = store.via(0);
+  await store.nodes[1]?.kill();
+  await eventually("it's down", async () => !(await client.admin.shards()).shards[1]?.available);
+  await assert.rejects(client.batch(puts("p/a", "p/b"), SPLIT), { code: "SHARD_UNAVAILABLE" });
+  assert.equal(await client.get("p/a"), null);
+  assert.equal((await client.batch(puts("p/a", "p/c"), SPLIT)).puts, 2);
+});
