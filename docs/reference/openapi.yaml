@@ -2883,6 +2883,12 @@ paths:
           required: false
           description: Deletes every key in the store
         - schema:
+            type: boolean
+          in: query
+          name: atomic
+          required: false
+          description: "false: may span the partitions of a sharded store, each of which is all or nothing"
+        - schema:
             type: integer
             minimum: 1
           in: query
@@ -2937,6 +2943,12 @@ paths:
             schema:
               $ref: "#/components/schemas/BatchRequest"
       parameters:
+        - schema:
+            type: boolean
+          in: query
+          name: atomic
+          required: false
+          description: "false: may span the partitions of a sharded store, each of which is all or nothing"
         - schema:
             type: integer
             minimum: 1
