@@ -4,6 +4,9 @@
  *   "KVBACKUP" · u8 version · u32 length · JSON header · (u32 length · chunk)* · end
  *   end: u32 0 · u64 bytes before the end · CRC-32 u32 of them
  *
+ * In the backup of a sharded store, each chunk begins with its shard's number (u8), and the header
+ * has the state of each shard.
+ *
  * A file without the right end is not a backup, whatever else is in it. Numbers are big-endian.
  */
 
@@ -11,6 +14,10 @@
 export const BACKUP_MAGIC = "KVBACKUP";
 /** The format version that nodes write. */
 export const BACKUP_VERSION = 1;
+/** The format version of a backup with several shards. */
+export const BACKUP_VERSION_SHARDED = 2;
+/** Limit on the header, which lists the ranges of all shards. */
+export const BACKUP_HEADER_BYTES_MAX: number = 32 * 1024 * 1024;
 /** Size of the end record. */
 export const BACKUP_END_BYTES = 16;
 

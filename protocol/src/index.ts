@@ -40,8 +40,10 @@ export {
 } from "./audit.ts";
 export {
   BACKUP_END_BYTES,
+  BACKUP_HEADER_BYTES_MAX,
   BACKUP_MAGIC,
   BACKUP_VERSION,
+  BACKUP_VERSION_SHARDED,
   type BackupTotals,
   encodeBackupEnd,
   isBackupEnd,

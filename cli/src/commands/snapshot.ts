@@ -123,8 +123,8 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
       .action(actionOf(streams, (session, words) => useTool(session, words, name)));
   }
   group
-    .command("salvage <data-dir> [file]")
-    .description("write a backup of a stopped member, with every entry in its log applied")
+    .command("salvage <data-dir> [more-dirs-and-file...]")
+    .description("write a backup of a stopped member, or of one per shard, with its whole log")
     .option("--dry-run", "only report what the directory contains")
     .action(actionOf(streams, salvage));
   addImportEtcdCommand(group, streams);

@@ -6,8 +6,11 @@
  *   verify FILE --key-ring RING [--key-service SOCKET]
  *   wrap RING --key-service SOCKET
  *   salvage DATA_DIR FILE|--dry-run [--result-file FILE]
+ *   salvage DATA_DIR... FILE     with one member of each shard
  *   restore FILE|URL|--salvage DATA_DIR [flags] [settings of the node, as main.ts takes them]
  *     --bump-revision N          how far the revision moves ahead; default: to the current time
+ *     --shards NAME=ADDRESS,...  for a sharded backup: the node that each shard is restored on
+ *     --restore-time TIME        with --shards: the current time, the same for all shards
  *     --authorization-file FILE  value of the `Authorization` header for a URL
  *     --wait-for-key-service     retry for two minutes while the key service is unavailable
  *     --if-blank                 succeed without a change if the node already has data
@@ -21,6 +24,7 @@ import { basename, dirname, join, resolve, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { download, isWebAddress } from "../backup/download.ts";
 import { salvageToFile } from "../backup/salvage.ts";
+import { readShardChoice, type ShardFlags } from "../backup/shard-flags.ts";
 import { type Config, ConfigError, loadConfig } from "../config/index.ts";
 import {
   CryptoError,
@@ -145,11 +149,14 @@ interface RestoreFlags {
   readonly authorizationFile: string | null;
   readonly resultFile: string | null;
   readonly isOnlyIfBlank: boolean;
+  readonly shardFlags: ShardFlags;
   readonly settings: readonly string[];
 }
 
 function readRestoreFlags(flags: readonly string[]): RestoreFlags {
-  const revision = takeFlag(flags, "--bump-revision");
+  const shards = takeFlag(flags, "--shards");
+  const time = takeFlag(shards.rest, "--restore-time");
+  const revision = takeFlag(time.rest, "--bump-revision");
   const authorization = takeFlag(revision.rest, "--authorization-file");
   const result = takeFlag(authorization.rest, "--result-file");
   const bump = revision.value === null ? null : Number(revision.value);
@@ -158,6 +165,7 @@ function readRestoreFlags(flags: readonly string[]): RestoreFlags {
   }
   return {
     bump,
+    shardFlags: { shards: shards.value, time: time.value },
     authorizationFile: authorization.value,
     resultFile: result.value,
     isOnlyIfBlank: result.rest.includes("--if-blank"),
@@ -205,19 +213,24 @@ async function salvage(words: readonly string[]): Promise<object> {
   const { value: resultFile, rest } = takeFlag(words, "--result-file");
   const isDryRun = rest.includes("--dry-run");
   const names = rest.filter((word) => word !== "--dry-run");
-  const [directory = "", file = null] = names;
+  const directories = isDryRun ? names : names.slice(0, -1);
+  const [file = null] = names.slice(directories.length);
   const isBad = (name: string): boolean => name === "" || name.startsWith("-");
-  if (names.length !== (isDryRun ? 1 : 2) || names.some(isBad)) {
+  if ((isDryRun ? names.length !== 1 : names.length < 2) || names.some(isBad)) {
     throw new UsageError("salvage needs a data directory, and either a file or --dry-run");
   }
-  assertOutside(directory, [file, resultFile]);
-  if (file === null) return report(inspectDataDirectory(directory), resultFile);
+  for (const directory of directories) assertOutside(directory, [file, resultFile]);
+  if (file === null) return report(inspectDataDirectory(names[0] ?? ""), resultFile);
   const summarize = async (path: string): Promise<object> => {
-    const { revision, keys, bytes, encryptionKeys } = await check(path, null);
-    return { revision, keys, bytes, encryptionKeys };
+    const { clusterId: _id, node: _node, createdAt: _at, ...contents } = await check(path, null);
+    return contents;
   };
-  const result = await withMember(directory, (member) => salvageToFile(member, file, summarize));
-  return report(result, resultFile);
+  const open = (members: readonly StoppedMember[]): Promise<object> => {
+    const directory = directories[members.length];
+    if (directory === undefined) return salvageToFile(members, file, summarize);
+    return withMember(directory, (member) => open([...members, member]));
+  };
+  return report(await open([]), resultFile);
 }
 
 async function restore(words: readonly string[]): Promise<object> {
@@ -228,8 +241,13 @@ async function restore(words: readonly string[]): Promise<object> {
   if (survivor === null && (backup === "" || backup.startsWith("--"))) {
     throw new UsageError("name a backup file first, or a data directory with --salvage");
   }
-  const { bump, authorizationFile, resultFile, isOnlyIfBlank, settings } = readRestoreFlags(flags);
+  const { bump, authorizationFile, resultFile, isOnlyIfBlank, settings, shardFlags } =
+    readRestoreFlags(flags);
   const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
+  const choice = readShardChoice(shardFlags, config, Date.now());
+  if (typeof choice === "string") throw new UsageError(choice);
+  if (survivor !== null && choice !== null)
+    throw new UsageError("salvage all shards to a file first, and then restore that");
   if (survivor !== null) assertOutside(survivor, [config.dataDir, resultFile]);
   const load = (wrapped: WrappedKeys): KeyRing => loadKeyRing(config.keyRingFile, wrapped).ring;
   const open = (): Promise<KeyRing> => openRing(config.keyService.socket, load);
@@ -240,7 +258,7 @@ async function restore(words: readonly string[]): Promise<object> {
     directory.restore({
       ...config.advertise,
       from,
-      revisionAfter: revisionAfter(bump, Date.now()),
+      revisionAfter: revisionAfter(bump, choice?.timeMs ?? Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
       // Before the member exists, so that it can never start with another key ring.
       beforeCommit: () => {
@@ -257,6 +275,7 @@ async function restore(words: readonly string[]): Promise<object> {
         ? restoreFrom({
             type: "backup",
             bytes: await openBackup(backup, config, authorizationFile),
+            ...(choice && { choice }),
           })
         : withMember(survivor, (member) => restoreFrom({ type: "member", member }));
     return report(await result, resultFile);

@@ -301,6 +301,10 @@ export type ShardStep =
   | { readonly type: "discard"; readonly move: number }
   /** Deletes a part of the move's garbage. */
   | { readonly type: "purge"; readonly move: number }
+  /** For a backup: keeps all keys and tenures as they are. The result's revision names the pause. */
+  | { readonly type: "pause" }
+  /** Ends the pause of this revision. It fails if that has ended before. */
+  | { readonly type: "resume"; readonly revision: number }
   /** On shard 0: records that the lease may get keys in `span`. */
   | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
   /** Deletes the keys of a lease that has ended, unless one was attached after `grantedAt`. */

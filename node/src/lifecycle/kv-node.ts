@@ -472,6 +472,7 @@ export class KvNode implements NodeService {
       keys,
       port: (writer) => this.#localPort(writer),
       usage: () => usage.local(),
+      openSnapshot: () => this.openSnapshot(),
       freeBytes: () => monitor.spareBytes(),
     });
   }

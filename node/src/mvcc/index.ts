@@ -25,6 +25,7 @@ export {
   withAdvice,
 } from "./errors.ts";
 export { HISTORY_SEGMENT_DEFAULTS, type HistorySegmentLimits } from "./history/segments.ts";
+export { decodeSettings, SETTINGS_KEY } from "./meta.ts";
 export { USAGE_STATS } from "./read/prefix-usage.ts";
 export { READER_DEFAULTS, type ReaderOptions } from "./read/range-scanner.ts";
 export { EngineReader } from "./read/state-reader.ts";

@@ -8,6 +8,7 @@ import {
   type ScanRequest,
   type ScanResult,
 } from "../replica/index.ts";
+import { OpenSnapshots } from "./backup/open-snapshots.ts";
 import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { readBatch } from "./moves/read-batch.ts";
@@ -23,6 +24,7 @@ const GET_AT_BYTES_MAX = 256 * 1024;
 
 export class Host {
   readonly handlers: Handlers;
+  readonly snapshots: OpenSnapshots;
   readonly #setup: ShardsSetup;
   readonly #applied = new Signal();
   readonly #scanEnded = new Signal();
@@ -36,6 +38,7 @@ export class Host {
     const port = (): ReplicaPort => setup.port(null);
     const load = new LoadMeter(setup.runtime);
     const census = new CensusTaker(setup);
+    this.snapshots = new OpenSnapshots(setup);
     this.handlers = {
       propose: ({ command, writer }, deadlineMs) => {
         if (writer !== null) load.record(() => keysRead(command)[0]);
@@ -74,6 +77,9 @@ export class Host {
       },
       census: () => census.take(),
       load: async () => load.recent(),
+      openSnapshot: (pause) => this.snapshots.open(pause),
+      readSnapshot: (request) => this.snapshots.read(request),
+      closeSnapshot: async (pause) => this.snapshots.close(pause),
     };
   }
 

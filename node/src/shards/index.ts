@@ -3,6 +3,8 @@
  * moves ranges between shards. Like the replica, it does I/O only through its ports.
  */
 
+export type { StoreSnapshot } from "./backup/backups.ts";
+export { nextChunk } from "./backup/open-snapshots.ts";
 export { findHotspots } from "./balancing/balancer.ts";
 export { hasNewPrefixes, isSettled } from "./balancing/coordinator.ts";
 export { loadIn, type Survey, sizeIn, survey } from "./balancing/survey.ts";

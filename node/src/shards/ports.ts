@@ -7,6 +7,7 @@ import type {
   ReplicaService,
   Runtime,
   SealingKeys,
+  SnapshotSource,
 } from "../replica/index.ts";
 
 /** One end of an ordered, authenticated connection. */
@@ -64,6 +65,8 @@ export interface ShardsSetup {
   port(writer: ClientIdentity | null): ReplicaPort;
   /** Of all records on this node, also those that its shard doesn't own. */
   usage(): readonly QuotaUsage[];
+  /** Opens a backup of the local replica. */
+  openSnapshot(): Promise<SnapshotSource>;
   /** Disk space that a move may fill. */
   freeBytes(): number;
 }

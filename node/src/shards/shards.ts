@@ -7,6 +7,7 @@ import type {
   ReplicaPort,
 } from "../replica/index.ts";
 import { ShardAdmin } from "./admin.ts";
+import { Backups } from "./backup/backups.ts";
 import type { Hotspot } from "./balancing/balancer.ts";
 import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
@@ -27,6 +28,7 @@ export class Shards implements Router, OtherShards {
   readonly reads: Reads;
   readonly leases: ShardedLeases;
   readonly admin: ShardAdmin;
+  readonly backups: Backups;
   readonly #host: Host;
   readonly #server: ShardServer;
   readonly #coordinator: Coordinator;
@@ -45,6 +47,7 @@ export class Shards implements Router, OtherShards {
     this.reads = new Reads(this.topology);
     this.leases = new ShardedLeases(this.topology, this.reads);
     this.admin = new ShardAdmin(setup, this.topology);
+    this.backups = new Backups(setup, this.topology);
     this.#coordinator = new Coordinator(setup, this.topology);
   }
 
@@ -55,6 +58,7 @@ export class Shards implements Router, OtherShards {
     this.#tick();
     const mover = new Mover(this.setup, this.topology);
     const tasks = [() => mover.stepOwn(), () => mover.stepAsTarget(), () => mover.followClock()];
+    tasks.push(() => this.backups.endOverduePause());
     if (shard === 0) tasks.push(() => this.#coordinator.step());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
   }
@@ -147,6 +151,7 @@ export class Shards implements Router, OtherShards {
     this.#host.wake();
     this.#publish();
     this.topology.tick();
+    this.#host.snapshots.tick();
   }
 
   /** Reports to all routers if there's news, or if it's time. */

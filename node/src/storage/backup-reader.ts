@@ -3,10 +3,40 @@
  * without an error, the caller has read exactly what the node wrote.
  */
 import { crc32 } from "node:zlib";
-import { BACKUP_END_BYTES, BACKUP_MAGIC, BACKUP_VERSION, isBackupEnd } from "@kvcluster/protocol";
-import { DecodeError, NewerVersionError } from "../codec/index.ts";
-import { decodeRecord, TAG_KEY, TAG_VALUE, valueOwner } from "../kv/index.ts";
-import { CHUNK_BYTES_MAX, type EngineRow, SnapshotDecoder } from "../mvcc/index.ts";
+import {
+  BACKUP_END_BYTES,
+  BACKUP_HEADER_BYTES_MAX,
+  BACKUP_MAGIC,
+  BACKUP_VERSION,
+  BACKUP_VERSION_SHARDED,
+  isBackupEnd,
+} from "@kvcluster/protocol";
+import { ByteReader, DecodeError, NewerVersionError } from "../codec/index.ts";
+import {
+  decodeRecord,
+  findInterval,
+  fromBound,
+  type Interval,
+  isSharded,
+  LAST,
+  newestMap,
+  type RestoredShards,
+  restoreShards,
+  SHARDS_MAX,
+  type ShardState,
+  shardStateFormat,
+  TAG_KEY,
+  TAG_VALUE,
+  toBound,
+  valueOwner,
+} from "../kv/index.ts";
+import {
+  CHUNK_BYTES_MAX,
+  decodeSettings,
+  type EngineRow,
+  SETTINGS_KEY,
+  SnapshotDecoder,
+} from "../mvcc/index.ts";
 
 /** The origin and size of a backup. */
 export interface BackupSummary {
@@ -17,6 +47,13 @@ export interface BackupSummary {
   readonly createdAt: string;
   readonly revision: number;
   readonly keys: number;
+  /** The remaining fields are set only for a sharded store. */
+  readonly shards?: number;
+  readonly keysPerShard?: readonly number[];
+  /** False for a salvage, whose shards are from different moments. */
+  readonly pointInTime?: boolean;
+  /** Moved ranges whose keys may be missing or outdated, however old they are. */
+  readonly incompleteRanges?: readonly string[];
 }
 
 /**
@@ -26,29 +63,82 @@ export interface BackupSummary {
  */
 export async function scanBackup(
   source: AsyncIterable<Uint8Array>,
-  onValue: (key: Uint8Array, sealed: Uint8Array) => void,
+  onValue: OnValue,
 ): Promise<BackupSummary> {
-  const decoder = new SnapshotDecoder();
-  let fields: Readonly<Record<string, unknown>> = {};
-  let keys = 0;
-  for await (const part of readBackup(source)) {
-    if (part.type === "header") {
-      fields = part.fields;
-      continue;
-    }
-    for (const row of decoding(() => decoder.push(part.chunk))) {
-      if (row.key[0] === TAG_KEY) keys += 1;
-      const found = decoding(() => sealedValueOf(row));
-      if (found !== null) onValue(found.key, found.sealed);
-    }
-  }
-  const { header, isComplete } = decoder;
-  if (header === null || !isComplete || header.keys !== keys) {
-    throw new BackupError("the backup's snapshot is incomplete");
-  }
+  const { header, chunks } = await readBackup(source);
+  const { fields, shards } = header;
+  const scans = (shards?.states ?? [undefined]).map((state) => new ShardScan(state, onValue));
+  for await (const { shard, chunk } of chunks) decoding(() => scans[shard]?.push(chunk));
+  const totals = scans.map((scan) => scan.finish());
+  const keysPerShard = totals.map(({ keys }) => keys);
   const text = (name: string): string => String(fields[name] ?? "");
-  const about = { clusterId: text("clusterId"), node: text("node"), createdAt: text("createdAt") };
-  return { ...about, revision: header.revision, keys };
+  return {
+    ...{ clusterId: text("clusterId"), node: text("node"), createdAt: text("createdAt") },
+    revision: Math.max(...totals.map(({ revision }) => revision)),
+    keys: keysPerShard.reduce((sum, keys) => sum + keys),
+    ...(shards && {
+      shards: scans.length,
+      keysPerShard,
+      pointInTime: shards.isPointInTime,
+      incompleteRanges: shards.incomplete.map(describeRange),
+    }),
+  };
+}
+
+function describeRange({ start, end }: Interval): string {
+  const quote = (bound: string) => JSON.stringify(new TextDecoder().decode(fromBound(bound)));
+  return `${quote(start)} to ${end === LAST ? "the end" : quote(end)}`;
+}
+
+/** False for a copy that a move has left on a shard. @param state undefined if unsharded */
+export function isRestored(state: ShardState | undefined, key: Uint8Array): boolean {
+  return state === undefined || findInterval(state.owned, toBound(key)) !== undefined;
+}
+
+export function onlyOneShard({ shard }: ShardState): BackupError {
+  return new BackupError(
+    `this is only shard ${shard} of a sharded store: use a backup of all shards, or make one ` +
+      "with `kv snapshot salvage DATA_DIR... FILE` from a member of each",
+  );
+}
+
+type OnValue = (key: Uint8Array, sealed: Uint8Array) => void;
+
+/** Verifies the snapshot of one shard, or of an unsharded store. */
+class ShardScan {
+  readonly #decoder = new SnapshotDecoder();
+  readonly #state: ShardState | undefined;
+  readonly #onValue: OnValue;
+  #records = 0;
+  #keys = 0;
+
+  constructor(state: ShardState | undefined, onValue: OnValue) {
+    this.#state = state;
+    this.#onValue = onValue;
+  }
+
+  push(chunk: Uint8Array): void {
+    const state = this.#state;
+    for (const row of this.#decoder.push(chunk)) {
+      if (row.key[0] === TAG_KEY) {
+        this.#records += 1;
+        if (isRestored(state, row.key.subarray(1))) this.#keys += 1;
+      } else if (state === undefined && Buffer.compare(row.key, SETTINGS_KEY) === 0) {
+        const { sharding } = decodeSettings(row.value);
+        if (sharding !== undefined && isSharded(sharding)) throw onlyOneShard(sharding);
+      }
+      const found = sealedValueOf(row);
+      if (found !== null && isRestored(state, found.key)) this.#onValue(found.key, found.sealed);
+    }
+  }
+
+  finish(): Pick<BackupSummary, "revision" | "keys"> {
+    const { header, isComplete } = this.#decoder;
+    if (header === null || !isComplete || header.keys !== this.#records) {
+      throw new BackupError("the backup's snapshot is incomplete");
+    }
+    return { revision: header.revision, keys: this.#keys };
+  }
 }
 
 interface SealedValue {
@@ -76,7 +166,6 @@ function decoding<T>(decode: () => T): T {
   }
 }
 
-const HEADER_BYTES_MAX = 1024 * 1024;
 const LENGTH_BYTES = 4;
 /** Development builds numbered their formats from 1, too. Only this magic distinguishes them. */
 const DEVELOPMENT_MAGIC = "KVSNAP";
@@ -86,10 +175,15 @@ export class BackupError extends Error {
   override readonly name = "BackupError";
 }
 
-/** The JSON header and then the store's chunks. */
-export type BackupPart =
-  | { readonly type: "header"; readonly fields: Readonly<Record<string, unknown>> }
-  | { readonly type: "chunk"; readonly chunk: Uint8Array };
+export interface BackupHeader {
+  readonly fields: Readonly<Record<string, unknown>>;
+  /** null for an unsharded store. `revision` is the highest of any shard. */
+  readonly shards:
+    | (RestoredShards & { readonly revision: number; readonly isPointInTime: boolean })
+    | null;
+}
+
+type Chunks = AsyncGenerator<{ readonly shard: number; readonly chunk: Uint8Array }, void>;
 
 /** Takes exact numbers of bytes from a stream, and counts what it took. */
 class ByteStream {
@@ -136,7 +230,7 @@ class ByteStream {
   }
 }
 
-async function readHeader(stream: ByteStream): Promise<BackupPart> {
+async function readHeader(stream: ByteStream): Promise<BackupHeader> {
   const start = await stream.take(BACKUP_MAGIC.length + 1);
   if (start.toString("latin1").startsWith(DEVELOPMENT_MAGIC)) {
     throw new BackupError(
@@ -149,31 +243,58 @@ async function readHeader(stream: ByteStream): Promise<BackupPart> {
     throw new BackupError("the file is not a KVCluster backup");
   }
   const version = start[BACKUP_MAGIC.length];
-  if (version !== BACKUP_VERSION) {
-    throw new BackupError(`unsupported backup format ${version} (expected ${BACKUP_VERSION})`);
+  const hasShards = version === BACKUP_VERSION_SHARDED;
+  if (version !== BACKUP_VERSION && !hasShards) {
+    const expected = `${BACKUP_VERSION} or ${BACKUP_VERSION_SHARDED}`;
+    throw new BackupError(`unsupported backup format ${version} (expected ${expected})`);
   }
   const length = (await stream.take(LENGTH_BYTES)).readUInt32BE();
-  if (length > HEADER_BYTES_MAX) throw new BackupError(`the header is too large: ${length} bytes`);
+  if (length > BACKUP_HEADER_BYTES_MAX)
+    throw new BackupError(`the header is too large: ${length} bytes`);
   const text = (await stream.take(length)).toString("utf8");
   try {
-    return { type: "header", fields: { ...JSON.parse(text) } };
+    const fields = { ...JSON.parse(text) };
+    return { fields, shards: hasShards ? decodeShards(fields) : null };
   } catch (cause) {
     throw new BackupError("the header is damaged", { cause });
   }
 }
 
+function decodeShards(fields: BackupHeader["fields"]): BackupHeader["shards"] {
+  const { shards, revision, pointInTime } = fields;
+  if (!Array.isArray(shards) || shards.length > SHARDS_MAX || !Number.isSafeInteger(revision))
+    throw new DecodeError("no shards or no revision");
+  const states = shards.map((state) =>
+    shardStateFormat.read(new ByteReader(Buffer.from(String(state), "base64"))),
+  );
+  const map = newestMap(states.map((state) => state.map));
+  if (map.shards.length !== states.length || states.some(({ shard }, at) => shard !== at))
+    throw new DecodeError("the shards don't match their map");
+  const isPointInTime = pointInTime === true;
+  return { ...restoreShards(states), revision: Number(revision), isPointInTime };
+}
+
 /** @throws BackupError for a foreign, damaged or incomplete file, possibly only at its end */
-export async function* readBackup(
+export async function readBackup(
   source: AsyncIterable<Uint8Array>,
-): AsyncGenerator<BackupPart, void> {
+): Promise<{ readonly header: BackupHeader; readonly chunks: Chunks }> {
   const stream = new ByteStream(source);
-  yield await readHeader(stream);
+  const header = await readHeader(stream);
+  return { header, chunks: readChunks(stream, header) };
+}
+
+async function* readChunks(stream: ByteStream, { shards }: BackupHeader): Chunks {
+  const shardBytes = shards === null ? 0 : 1;
   for (;;) {
     const length = (await stream.peek(LENGTH_BYTES)).readUInt32BE();
     if (length === 0) break;
-    if (length > CHUNK_BYTES_MAX) throw new BackupError(`a chunk is too large: ${length} bytes`);
+    if (length > CHUNK_BYTES_MAX + shardBytes)
+      throw new BackupError(`a chunk is too large: ${length} bytes`);
     const chunk = (await stream.take(LENGTH_BYTES + length)).subarray(LENGTH_BYTES);
-    yield { type: "chunk", chunk };
+    const [shard = 0] = chunk.subarray(0, shardBytes);
+    if (shard >= (shards?.states.length ?? 1))
+      throw new BackupError(`the backup is damaged: it has no shard ${shard}`);
+    yield { shard, chunk: chunk.subarray(shardBytes) };
   }
   const { bytes, crc } = stream;
   const end = await stream.take(BACKUP_END_BYTES);

@@ -6,6 +6,7 @@ export { type BackupSummary, scanBackup } from "./backup-reader.ts";
 export { DataDir, openDataDir } from "./data-dir/data-dir.ts";
 export { KEY_USE_FILE } from "./data-dir/format.ts";
 export type { StateSource } from "./data-dir/restore-member.ts";
+export type { ShardChoice } from "./data-dir/restore-shard.ts";
 export {
   inspectDataDirectory,
   type SalvagedState,

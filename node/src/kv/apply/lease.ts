@@ -126,7 +126,7 @@ export function applyLeaseEnd(
   return endLease(view, sink, { lease, why });
 }
 
-/** If a move holds some of the keys, the lease becomes a guest, whose timer tries again. */
+/** If a move or a pause holds some keys, the lease becomes a guest, whose timer tries again. */
 function endLease(
   view: StateView,
   sink: EffectSink,
@@ -136,6 +136,7 @@ function endLease(
   const revision = nextRevision(view);
   let count = 0;
   for (const { key, record } of view.leased(lease)) {
+    if (sharding !== undefined && sharding.pausedAt > 0) break;
     if (sharding !== undefined && isHeldByMove(sharding, toBound(key))) continue;
     sink.delete(key, revision, record);
     count += 1;

@@ -65,7 +65,12 @@ function change(
   step: Exclude<ShardStep, Step<"advance" | "widenLease" | "endGuest">>,
 ): Changed {
   const { state, view } = context;
+  if (state.pausedAt > 0 && waitsForResume(state, step)) return null;
   switch (step.type) {
+    case "pause":
+      return isSharded(state) ? { pausedAt: advancePast(context, 0) } : null;
+    case "resume":
+      return state.pausedAt === step.revision ? { pausedAt: 0 } : null;
     case "configure":
       return configure(context, step);
     case "forget":
@@ -90,6 +95,12 @@ function change(
     case "purge":
       return purge(context, step);
   }
+}
+
+/** A backup needs the same shards, and the same owners, in all of its snapshots. */
+function waitsForResume({ map }: ShardState, step: ShardStep): boolean {
+  if (step.type === "configure") return step.map.shards.length !== map.shards.length;
+  return step.type === "pause" || step.type === "release" || step.type === "adopt";
 }
 
 function advance({ view, sink }: Context, revision: number): void {

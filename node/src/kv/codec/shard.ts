@@ -95,6 +95,7 @@ export const shardStateFormat: Format<ShardState> = struct({
   garbage: list(struct({ ...interval, ...size, move: u64 })),
   splitAt: u64,
   shardedAt: u64,
+  pausedAt: u64,
 });
 
 export const shardStepFormat: Format<ShardStep> = union({
@@ -112,4 +113,6 @@ export const shardStepFormat: Format<ShardStep> = union({
   purge: { move: u64 },
   widenLease: { lease: big64, span: intervalFormat },
   endGuest: { lease: big64, grantedAt: u64 },
+  pause: {},
+  resume: { revision: u64 },
 });

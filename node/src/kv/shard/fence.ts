@@ -25,6 +25,7 @@ export function firstShardState(shard: number, map: ShardMap): ShardState {
     garbage: [],
     splitAt: 0,
     shardedAt: 0,
+    pausedAt: 0,
   };
 }
 
@@ -56,6 +57,7 @@ export function owns({ owned }: ShardState, { start, end }: Interval): boolean {
 }
 
 export function acceptsWrites(state: ShardState, interval: Interval): boolean {
+  if (state.pausedAt > 0) return false;
   return owns(state, interval) && !(state.frozen !== null && overlaps(state.frozen, interval));
 }
 

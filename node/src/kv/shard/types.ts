@@ -128,4 +128,6 @@ export interface ShardState {
   readonly splitAt: number;
   /** The log entry that added a second shard. A lease from before may have keys anywhere. */
   readonly shardedAt: number;
+  /** The revision at which a backup paused all changes of keys and tenures. 0: not paused. */
+  readonly pausedAt: number;
 }

@@ -6,6 +6,7 @@ import {
   EVENT_BLOCK_FORMAT,
   eventKey,
   type Revision,
+  type ShardState,
   TAG_KEY,
   valueKey,
 } from "../../kv/index.ts";
@@ -17,7 +18,9 @@ import {
   CONFIGURATION_KEY,
   decodeStats,
   encodeConfigurationRow,
+  encodeSettings,
   encodeStats,
+  SETTINGS_KEY,
   STATS_KEY,
 } from "../meta.ts";
 import { StateMachine } from "../state-machine.ts";
@@ -64,6 +67,8 @@ export interface NewCluster {
   readonly configuration: Configuration;
   /** Ahead of every revision that clients of the old cluster have seen. */
   readonly revision: Revision;
+  /** Replaces the shard's state. */
+  readonly sharding?: ShardState | undefined;
 }
 
 /**
@@ -74,7 +79,7 @@ export interface NewCluster {
  */
 export function forceNewCluster(
   engine: Engine,
-  { configuration, revision }: NewCluster,
+  { configuration, revision, sharding }: NewCluster,
 ): StateSummary {
   const [row] = engine.getMany([STATS_KEY]);
   if (row === undefined) throw corrupt(engine.path, "the state is missing");
@@ -82,6 +87,11 @@ export function forceNewCluster(
   const members = encodeConfiguration(configuration);
   const batch = engine.createBatch();
   const window = { revision, compactRevision: revision, retainedRevision: revision };
+  if (sharding !== undefined) {
+    const { settings } = StateMachine.open(engine).summary;
+    batch.put(SETTINGS_KEY, encodeSettings({ ...settings, sharding }));
+    stats.shardingIndex = stats.appliedIndex;
+  }
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
   // A block without events: the latest block always has the latest revision.

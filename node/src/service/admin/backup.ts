@@ -3,47 +3,29 @@
  * an end with totals (protocol/src/backup.ts). A backup that can't be finished never gets its end.
  */
 import { crc32 } from "node:zlib";
-import { BACKUP_MAGIC, BACKUP_VERSION, encodeBackupEnd } from "@kvcluster/protocol";
+import {
+  BACKUP_MAGIC,
+  BACKUP_VERSION,
+  BACKUP_VERSION_SHARDED,
+  encodeBackupEnd,
+} from "@kvcluster/protocol";
 import { ByteWriter } from "../../codec/index.ts";
+import { shardStateFormat } from "../../kv/index.ts";
 import type { Identity as NodeIdentity, SnapshotSource, StateAge } from "../../replica/index.ts";
-import { ApiError } from "../api-error.ts";
+import { nextChunk, type StoreSnapshot } from "../../shards/index.ts";
+
+type Parts = AsyncGenerator<Uint8Array, null>;
+type Origin = Readonly<Record<"clusterId" | "name", string>>;
 
 /** The bytes before the first chunk. */
-function encodeHeader(identity: NodeIdentity, source: SnapshotSource): Uint8Array {
-  const { index, term, configuration, configurationIndex } = source.metadata;
-  const header = JSON.stringify({
-    clusterId: identity.clusterId,
-    node: identity.name,
-    createdAt: new Date().toISOString(),
-    revision: source.revision,
-    index,
-    term,
-    configurationIndex,
-    members: configuration.members,
-  });
+function encodeHeader(version: number, { clusterId, name }: Origin, fields: object): Uint8Array {
+  const createdAt = new Date().toISOString();
+  const header = JSON.stringify({ clusterId, node: name, createdAt, ...fields });
   const magic = Buffer.from(BACKUP_MAGIC, "latin1");
-  return new ByteWriter(1024).raw(magic).u8(BACKUP_VERSION).text(header).finish();
+  return new ByteWriter(1024).raw(magic).u8(version).text(header).finish();
 }
 
-function frame(chunk: Uint8Array): Uint8Array {
-  return new ByteWriter(chunk.length + 4).bytes(chunk).finish();
-}
-
-/** @throws ApiError OVERLOADED if the state was replaced and its old copy deleted */
-function nextChunk(source: SnapshotSource): Promise<Uint8Array | null> {
-  return new Promise((resolve, reject) => {
-    source.next(resolve, () => {
-      const why = "this node received two snapshots from the leader while it sent the backup";
-      reject(new ApiError("OVERLOADED", why));
-    });
-  });
-}
-
-/** The bytes of a backup file. The caller closes `source`. */
-export async function* encodeBackup(
-  identity: NodeIdentity,
-  source: SnapshotSource,
-): AsyncGenerator<Uint8Array, null> {
+async function* encodeFile(header: Uint8Array, chunks: AsyncIterable<Uint8Array>): Parts {
   let bytes = 0;
   let crc = 0;
   const count = (part: Uint8Array): Uint8Array => {
@@ -51,46 +33,89 @@ export async function* encodeBackup(
     crc = crc32(part, crc);
     return part;
   };
-  yield count(encodeHeader(identity, source));
-  for (let chunk = await nextChunk(source); chunk !== null; chunk = await nextChunk(source)) {
-    yield count(frame(chunk));
-  }
+  yield count(header);
+  for await (const chunk of chunks)
+    yield count(new ByteWriter(chunk.length + 4).bytes(chunk).finish());
   yield encodeBackupEnd({ bytes, crc });
   return null;
 }
 
+async function* chunksOf(source: SnapshotSource): AsyncGenerator<Uint8Array, void> {
+  for (let chunk = await nextChunk(source); chunk !== null; chunk = await nextChunk(source))
+    yield chunk;
+}
+
+/** The shards take turns, so that none closes its snapshot as idle. */
+async function* interleave(parts: StoreSnapshot["parts"]): AsyncGenerator<Uint8Array, void> {
+  const unfinished = new Map(parts.entries());
+  while (unfinished.size > 0) {
+    for (const [shard, part] of unfinished) {
+      const chunk = await part.next();
+      if (chunk === null) unfinished.delete(shard);
+      else yield Buffer.concat([Uint8Array.of(shard), chunk]);
+    }
+  }
+}
+
+/** The bytes of a backup file. The caller closes `source`. */
+export function encodeBackup(identity: NodeIdentity, source: SnapshotSource): Parts {
+  const { revision, metadata } = source;
+  const { index, term, configuration, configurationIndex } = metadata;
+  const fields = { revision, index, term, configurationIndex, members: configuration.members };
+  return encodeFile(encodeHeader(BACKUP_VERSION, identity, fields), chunksOf(source));
+}
+
+/** Like `encodeBackup`. @param origin `isPointInTime` is false for a salvage */
+export function encodeShardedBackup(
+  origin: Origin & { readonly isPointInTime: boolean },
+  { revision, states, parts }: Pick<StoreSnapshot, "revision" | "states" | "parts">,
+): Parts {
+  const shards = states.map((state) => {
+    const writer = new ByteWriter();
+    shardStateFormat.write(writer, state);
+    return Buffer.from(writer.finish()).toString("base64");
+  });
+  const fields = { revision, pointInTime: origin.isPointInTime, shards };
+  return encodeFile(encodeHeader(BACKUP_VERSION_SHARDED, origin, fields), interleave(parts));
+}
+
 /** An open backup, which the caller streams with `next` and then closes. */
 export class Backup {
-  readonly identity: NodeIdentity;
+  /** The store's ID, and this node's name. */
+  readonly identity: Origin;
   readonly revision: number;
-  /** The index of the last log entry that it contains. */
+  /** The index of the last log entry that it contains; in a sharded store, of shard 0. */
   readonly index: number;
   readonly term: number;
   /** null unless a stale backup was requested. */
   readonly age: StateAge | null;
-  readonly #parts: AsyncGenerator<Uint8Array, null>;
+  readonly #parts: Parts;
   readonly #close: () => void;
 
   constructor(
     identity: NodeIdentity,
-    source: SnapshotSource,
+    source: SnapshotSource | StoreSnapshot,
     about: { readonly age: StateAge | null; readonly onClose: () => void },
   ) {
-    this.identity = identity;
+    const isSharded = "parts" in source;
+    const { index, term } = isSharded ? source : source.metadata;
+    this.identity = isSharded ? { name: identity.name, clusterId: source.clusterId } : identity;
     this.revision = source.revision;
-    this.index = source.metadata.index;
-    this.term = source.metadata.term;
+    this.index = index;
+    this.term = term;
     this.age = about.age;
-    this.#parts = encodeBackup(identity, source);
+    this.#parts = isSharded
+      ? encodeShardedBackup({ ...this.identity, isPointInTime: true }, source)
+      : encodeBackup(identity, source);
     this.#close = () => {
-      source.close();
+      for (const part of isSharded ? source.parts : [source]) part.close();
       about.onClose();
     };
   }
 
   /**
    * Returns the next part of the file, or null at its end.
-   * @throws ApiError OVERLOADED if the snapshot behind it had to be deleted
+   * @throws ReplicaError OVERLOADED if the snapshot behind it had to be deleted, SHARD_UNAVAILABLE
    */
   async next(): Promise<Uint8Array | null> {
     const { value } = await this.#parts.next();

@@ -1,7 +1,7 @@
 /** Maintenance of one node, like etcd's Maintenance service: its status, its hash and backups. */
 import type { Alarm, NodeStatus, StateHash } from "@kvcluster/protocol";
 import { type Config, effectiveConfig } from "../../config/index.ts";
-import { FEATURE_VERSION, FIRST_SETTINGS, toRevision } from "../../kv/index.ts";
+import { FEATURE_VERSION, FIRST_SETTINGS, isSharded, toRevision } from "../../kv/index.ts";
 import type { StaleLimit } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Audit } from "../audit.ts";
@@ -131,7 +131,7 @@ export class Maintenance {
   }
 
   /**
-   * Opens a backup of the whole state. The caller must close it.
+   * Opens a backup of the whole store. The caller must close it. A sharded one is never stale.
    *
    * @param stale null: it contains every write that was acknowledged before the call
    * @throws ApiError OVERLOADED if too many are open, STALENESS_EXCEEDED, or ReplicaError
@@ -139,12 +139,30 @@ export class Maintenance {
   async backup(caller: Caller, stale: StaleLimit | null): Promise<Backup> {
     const replica = this.#gate.replicaForAdmin(caller);
     const node = this.#gate.nodeForAdmin(caller);
+    const backups = this.#gate.shardsForAdmin(caller)?.backups;
+    const hasWholeStore = (): boolean =>
+      backups?.hasWholeStore() ?? !isSharded(replica.status().state.settings.sharding);
     const onClose = this.#countBackup();
     try {
+      if (backups !== undefined && !hasWholeStore()) {
+        const source = await this.#gate.recordDelegated(caller, {
+          entry: { action: "backup", about: {} },
+          act: () => backups.open(caller.deadlineMs),
+        });
+        const age = stale === null ? null : 0;
+        if (source !== null) return new Backup(identityOf(node), source, { age, onClose });
+      }
       // A follower that lags behind must not leave out writes that were acknowledged before.
       const age = await catchUpForBackup(replica, stale, caller.deadlineMs);
       const identity = identityOf(node);
-      return new Backup(identity, await node.openSnapshot(), { age, onClose });
+      const source = await node.openSnapshot();
+      try {
+        if (hasWholeStore()) return new Backup(identity, source, { age, onClose });
+        throw new ApiError("OVERLOADED", "the store was sharded while the backup began");
+      } catch (error) {
+        source.close();
+        throw error;
+      }
     } catch (error) {
       onClose();
       throw error;

@@ -15,6 +15,11 @@ const CLOCK_MS = 1000;
 /** Longer than any read keeps compacted history. */
 const FORGET_MS = 120_000;
 
+/** How long a move or a backup may keep writes waiting. */
+export function freezeMsOf({ electionTimeoutMs }: ShardsSetup): number {
+  return Math.max(FREEZE_MS_MAX, electionTimeoutMs / 2);
+}
+
 /** Each method takes one step, and reports whether it has changed anything. */
 export class Mover {
   readonly #setup: ShardsSetup;
@@ -29,7 +34,7 @@ export class Mover {
   constructor(setup: ShardsSetup, topology: Topology) {
     this.#setup = setup;
     this.#topology = topology;
-    this.#freezeMs = Math.max(FREEZE_MS_MAX, setup.electionTimeoutMs / 2);
+    this.#freezeMs = freezeMsOf(setup);
   }
 
   async stepAsTarget(): Promise<boolean> {

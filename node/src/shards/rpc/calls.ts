@@ -146,6 +146,10 @@ interface Methods {
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
+  /** These three go to one member, and name a backup's snapshot by the revision of its pause. */
+  openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
+  readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
+  closeSnapshot: [number, null];
 }
 
 export type Method = keyof Methods;
@@ -257,6 +261,9 @@ export const FORMATS: {
     }),
   ],
   load: [nothing, struct({ perSecond: u64, keys: list(text) })],
+  openSnapshot: [u64, struct({ revision: u64, index: u64, term: u64 })],
+  readSnapshot: [struct({ pause: u64, sequence: u64 }), or(bytes, null)],
+  closeSnapshot: [u64, nothing],
 };
 
 export const methodFormat: Format<Method> = oneOf(

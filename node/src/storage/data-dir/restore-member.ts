@@ -3,16 +3,17 @@
  * member (like `etcdutl snapshot restore`). The member directory is renamed into place at the end,
  * so an interrupted restore leaves a blank node and can be repeated.
  */
-import { type Revision, toRevision } from "../../kv/index.ts";
+import { type Revision, TAG_KEY, toRevision } from "../../kv/index.ts";
 import { checkState, forceNewCluster, SnapshotImport } from "../../mvcc/index.ts";
-import { type LogIndex, type Member, toNodeId } from "../../raft/index.ts";
+import { type LogIndex, type Member, toClusterId, toNodeId } from "../../raft/index.ts";
 import type { Identity, StateSummary } from "../../replica/index.ts";
-import { BackupError, readBackup, sealedValueOf } from "../backup-reader.ts";
+import { BackupError, isRestored, readBackup, sealedValueOf } from "../backup-reader.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
 import { realFiles } from "../files.ts";
 import type { LogOptions } from "../log/log.ts";
 import type { BootstrapRequest } from "./bootstrap.ts";
 import { beginMember, finishMember, stateName } from "./member-files.ts";
+import { chooseShard, restoreOnlyShard, type ShardChoice } from "./restore-shard.ts";
 import type { SalvagedState, StoppedMember } from "./stopped-member.ts";
 
 export interface RestoreRequest extends BootstrapRequest {
@@ -27,7 +28,11 @@ export interface RestoreRequest extends BootstrapRequest {
 
 /** The data to restore: the bytes of a backup file, or a stopped member's directory. */
 export type StateSource =
-  | { readonly type: "backup"; readonly bytes: AsyncIterable<Uint8Array> }
+  | {
+      readonly type: "backup";
+      readonly bytes: AsyncIterable<Uint8Array>;
+      readonly choice?: ShardChoice;
+    }
   | { readonly type: "member"; readonly member: StoppedMember };
 
 export interface Restored {
@@ -49,10 +54,12 @@ export async function restoreMember(
     const path = `${unfinished}/${stateName(1)}`;
     const { state, ...origin } =
       source.type === "backup"
-        ? await fromBackup(path, request, source.bytes)
+        ? await fromBackup(path, request, source)
         : await fromMember(path, request, source.member);
     const { appliedIndex, appliedTerm, keys, revision } = state;
-    const { clusterId, incarnation, name, log } = request;
+    const { incarnation, name, log } = request;
+    const { sharding } = state.settings;
+    const clusterId = toClusterId((sharding?.map.shards[sharding.shard] ?? request).clusterId);
     const identity = { clusterId, nodeId: toNodeId(appliedIndex), incarnation, name };
     request.beforeCommit();
     finishMember(realFiles, root, {
@@ -71,19 +78,23 @@ export async function restoreMember(
   }
 }
 
+type BackupSource = Extract<StateSource, { readonly type: "backup" }>;
+
 interface RestoredState {
   readonly state: StateSummary;
+  /** Without the copies of other shards' keys, which the shard purges once it runs. */
+  readonly keys?: number;
   readonly salvaged?: SalvagedState;
 }
 
 async function fromBackup(
   path: string,
   request: RestoreRequest,
-  backup: AsyncIterable<Uint8Array>,
+  backup: BackupSource,
 ): Promise<RestoredState> {
   const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);
   try {
-    return { state: found(engine, request, await importState(engine, request, backup)) };
+    return await importState(engine, request, backup);
   } finally {
     await engine.close();
   }
@@ -105,25 +116,36 @@ function found(engine: RocksEngine, request: RestoreRequest, old: StateSummary):
   return forceNewCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
     revision: toRevision(request.revisionAfter(old.revision)),
+    sharding: restoreOnlyShard(old.settings.sharding, request),
   });
 }
 
 async function importState(
   engine: RocksEngine,
   request: RestoreRequest,
-  backup: AsyncIterable<Uint8Array>,
-): Promise<StateSummary> {
+  { bytes, choice }: BackupSource,
+): Promise<RestoredState> {
+  const { header, chunks } = await readBackup(bytes);
+  const { shards } = header;
+  const revision = toRevision(shards === null ? 0 : request.revisionAfter(shards.revision));
+  const chosen = chooseShard(header, choice, revision);
+  let keys = 0;
   const state = new SnapshotImport(engine, null, (row) => {
+    if (row.key[0] === TAG_KEY && isRestored(chosen, row.key.subarray(1))) keys += 1;
     const value = sealedValueOf(row);
-    if (value !== null) request.onValue(value.key, value.sealed);
+    if (value !== null && isRestored(chosen, value.key)) request.onValue(value.key, value.sealed);
   });
-  for await (const part of readBackup(backup)) {
-    if (part.type === "header" || state.write(part.chunk)) continue;
+  for await (const { shard, chunk } of chunks) {
+    if (shard !== (chosen?.shard ?? 0) || state.write(chunk)) continue;
     throw new BackupError("the backup is damaged");
   }
   const summary = state.finish();
   if (summary === null) throw new BackupError("the backup's snapshot is incomplete");
-  return summary;
+  if (chosen === undefined) return { state: found(engine, request, summary) };
+  const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
+  // After a salvage, a lease may have keys outside the span that shard 0 knows.
+  const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
+  return { state: forceNewCluster(engine, { configuration, revision, sharding }), keys };
 }
 
 /** As at a bootstrap, its id is the index of the entry that its membership comes from. */

@@ -5,6 +5,7 @@
  */
 import { resolve } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { ShardState } from "../../kv/index.ts";
 import { corrupt, replay, StateMachine, StorageError, withAdvice } from "../../mvcc/index.ts";
 import type { Identity, SnapshotSource } from "../../replica/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
@@ -152,13 +153,19 @@ export class StoppedMember {
    */
   exportBackup<T>(
     scratch: string,
-    use: (source: SnapshotSource, found: SalvagedState) => Promise<T>,
+    use: (source: SnapshotSource, found: SalvagedState, sharding?: ShardState) => Promise<T>,
   ): Promise<T> {
     return this.salvage(scratch, (engine, found) => {
-      const backup = StateMachine.open(engine).exportBackup();
+      const state = StateMachine.open(engine);
+      const { sharding } = state.summary.settings;
+      const backup = state.exportBackup();
       const { metadata, revision } = backup;
       const close = (): void => backup.close();
-      return use({ metadata, revision, next: (done) => done(backup.next()), close }, found);
+      return use(
+        { metadata, revision, next: (done) => done(backup.next()), close },
+        found,
+        sharding,
+      );
     });
   }
 

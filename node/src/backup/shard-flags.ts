@@ -1,0 +1,36 @@
+/** The flags with which `kv snapshot restore` restores one shard of a sharded backup. */
+import type { Config } from "../config/index.ts";
+import type { ShardChoice } from "../storage/index.ts";
+
+/** An old time, as in a saved command, would repeat an earlier store's IDs and revisions. */
+const AGE_MS = { min: -300_000, max: 86_400_000 };
+
+export interface ShardFlags {
+  readonly shards: string | null;
+  readonly time: string | null;
+}
+
+/** @returns null for an unsharded restore, or a message if the flags are wrong */
+export function readShardChoice(
+  { shards, time }: ShardFlags,
+  { name, advertise, sharding: { shard } }: Config,
+  nowMs: number,
+): ShardChoice | null | string {
+  if (shards === null && time === null && shard <= 0) return null;
+  if (shards === null || time === null || shard < 0)
+    return "restoring a shard needs --shards, --restore-time and the setting sharding.shard";
+  const timeMs = /^\d{4}-.*T.*Z$/.test(time) ? Date.parse(time) : Number.NaN;
+  if (!(nowMs - timeMs >= AGE_MS.min && nowMs - timeMs <= AGE_MS.max))
+    return `--restore-time must be a UTC time of the last day, like ${new Date(nowMs).toISOString()}`;
+  const firstMembers = [];
+  for (const entry of shards.split(",")) {
+    const [, member, peerAddress] = /^([^=\s]+)=([^=\s]+:\d+)$/.exec(entry) ?? [];
+    if (member === undefined || peerAddress === undefined)
+      return `--shards needs NAME=HOST:PORT for each shard, not ${JSON.stringify(entry)}`;
+    firstMembers.push({ name: member, peerAddress });
+  }
+  const own = firstMembers[shard];
+  if (own?.name !== name || own.peerAddress !== advertise.peerAddress)
+    return `--shards must name this node, ${name}=${advertise.peerAddress}, for shard ${shard}`;
+  return { shard, firstMembers, timeMs };
+}

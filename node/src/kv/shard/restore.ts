@@ -1,0 +1,71 @@
+/**
+ * Derives the shards' states in a restored store from those in a backup. A move may be at any step,
+ * and salvaged shards are from different moments, so a key may have several owners, or none.
+ */
+import { firstShardState } from "./fence.ts";
+import { ALL_KEYS, byStart, clip, encloses, subtract } from "./intervals.ts";
+import { findCut } from "./partitions.ts";
+import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
+
+export interface RestoredShards {
+  /** Each key has one owner, and its other copies are garbage. The map has the old addresses. */
+  readonly states: readonly ShardState[];
+  /** No shard has a complete copy of these ranges. Only a salvage can have any. */
+  readonly incomplete: readonly Interval[];
+}
+
+/** @param states of all shards, by number */
+export function restoreShards(states: readonly ShardState[]): RestoredShards {
+  const tenures: Tenure[] = [];
+  let unowned: readonly Interval[] = [ALL_KEYS];
+  const assign = (source: number, range: Interval, restsUntilMs = 0): void => {
+    for (const part of clip(unowned, range))
+      tenures.push({ ...part, since: 0, source, restsUntilMs });
+    unowned = subtract(unowned, range);
+  };
+  // A later tenure began with all writes of the earlier ones.
+  const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
+  for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
+  const incomplete = unowned;
+  for (const { shard, incoming } of states) if (incoming !== null) assign(shard, incoming.move);
+  assign(0, ALL_KEYS);
+  const map = restoreMap(states, tenures.sort(byStart));
+  const restore = (state: ShardState): ShardState => {
+    const { shard, splitAt, shardedAt } = state;
+    const owned = tenures.filter(({ source }) => source === shard);
+    const garbage = owned.reduce(subtract, storedRanges(state));
+    return { ...firstShardState(shard, map), owned, garbage, splitAt, shardedAt };
+  };
+  return { states: states.map(restore), incomplete };
+}
+
+/** A source still has a released range until its purge begins, which follows the adoption. */
+function completeCopies({ shard, owned, past, garbage }: ShardState) {
+  const released = past.filter((one) =>
+    garbage.some((left) => left.move === one.move && encloses(left, one)),
+  );
+  return [...owned, ...released].map((tenure) => ({ ...tenure, shard }));
+}
+
+/** Where a shard may have records. */
+function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["garbage"] {
+  return [
+    ...owned.map((one) => ({ ...one, keys: 0, bytes: 0 })),
+    ...(incoming === null ? [] : [{ ...incoming.move, ...incoming }]),
+    ...garbage,
+  ].map(({ start, end, keys, bytes }) => ({ start, end, keys, bytes, move: 0 }));
+}
+
+function restoreMap(states: readonly ShardState[], tenures: readonly Tenure[]): ShardMap {
+  const maps = states.map(({ map }) => map);
+  const map = newestMap(maps);
+  // An outdated shard may own a part of a removed prefix, which must then be gathered again.
+  const isCut = tenures.some((one) => one.source > 0 && findCut(map.prefixes, one) !== null);
+  const prefixes = isCut ? [...new Set(maps.flatMap((one) => one.prefixes))].sort() : map.prefixes;
+  return { ...map, prefixes, goal: null, move: null, cancelReason: "", last: null };
+}
+
+/** @param maps at least one */
+export function newestMap(maps: readonly ShardMap[]): ShardMap {
+  return maps.reduce((newest, map) => (map.version > newest.version ? map : newest));
+}

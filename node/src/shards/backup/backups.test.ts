@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
+import type { ShardStep } from "../../kv/index.ts";
+import type { ShardsSetup } from "../ports.ts";
+import type { Topology } from "../routing/topology.ts";
+import { Deadline } from "../tasks.ts";
+import { Backups } from "./backups.ts";
+import { OPEN_SNAPSHOTS_MAX, OpenSnapshots, SNAPSHOT_IDLE_MS } from "./open-snapshots.ts";
+
+/** Two shards that are called directly, on a clock that only the test and sleeps advance. */
+function makeStore() {
+  const world = {
+    nowMs: 0,
+    opened: 0,
+    closed: 0,
+    beforeOpen: async (): Promise<void> => undefined,
+  };
+  const runtime = {
+    monotonicMs: () => world.nowMs,
+    after: (ms: number, done: () => void) => {
+      world.nowMs += ms;
+      done();
+    },
+  };
+  const setup = { runtime, electionTimeoutMs: 700 } as unknown as ShardsSetup;
+  const makeShard = (number: number) => {
+    const shard = new ShardMachine(number);
+    const snapshots = new OpenSnapshots({
+      runtime,
+      openSnapshot: async () => {
+        world.opened += 1;
+        await world.beforeOpen();
+        const backup = shard.machine.exportBackup();
+        const close = (): void => {
+          world.closed += 1;
+        };
+        return { ...backup, next: (done) => done(backup.next()), close };
+      },
+    });
+    const call = (method: string, pause: number) =>
+      method === "openSnapshot" ? snapshots.open(pause) : snapshots.close(pause);
+    return {
+      ...{ number, snapshots, position: shard },
+      links: [{ address: {}, report: {}, problem: null, call }],
+      refresh: () => undefined,
+      readBarrier: () => undefined,
+      step: async (step: ShardStep) => shard.step(step),
+    };
+  };
+  const home = makeShard(0);
+  const deadline = (ms: number) => new Deadline(setup.runtime, ms);
+  const topology = { home, own: home, shards: [home, makeShard(1)], deadline };
+  return { world, home, backups: new Backups(setup, topology as unknown as Topology) };
+}
+
+test("a pause ends by itself, and its backup discards the snapshots and starts over", async () => {
+  const { world, home, backups } = makeStore();
+  world.beforeOpen = async () => {
+    if (world.opened > 1) return;
+    assert.equal(await backups.endOverduePause(), false);
+    world.nowMs += 501;
+    assert.equal(await backups.endOverduePause(), true);
+  };
+  assert.equal((await backups.open(5000))?.parts.length, 2);
+  assert.deepEqual([world.opened, world.closed, home.position.state.pausedAt], [4, 2, 0]);
+});
+
+test("a member repeats a lost chunk, limits its snapshots, and closes abandoned ones", async () => {
+  const { world, home } = makeStore();
+  const { snapshots } = home;
+  for (let pause = 0; pause < OPEN_SNAPSHOTS_MAX; pause += 1) await snapshots.open(pause);
+  await assert.rejects(snapshots.open(99), { code: "OVERLOADED" });
+  world.nowMs += SNAPSHOT_IDLE_MS + 1;
+  const chunk = await snapshots.read({ pause: 0, sequence: 0 });
+  snapshots.tick();
+  assert.deepEqual(await snapshots.read({ pause: 0, sequence: 0 }), chunk);
+  await assert.rejects(snapshots.read({ pause: 0, sequence: 2 }), /no longer open/);
+  await assert.rejects(snapshots.read({ pause: 1, sequence: 0 }), /no longer open/);
+  assert.equal(world.closed, OPEN_SNAPSHOTS_MAX - 1);
+});

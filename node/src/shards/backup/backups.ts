@@ -1,0 +1,141 @@
+/**
+ * Takes a snapshot of all shards at one moment: pause each, open a snapshot on each, resume each.
+ * A `resume` succeeds only if its pause has lasted until then, so safety depends on no clock. Any
+ * node can coordinate this. If it dies, each leader ends its own shard's pause.
+ */
+import { isSharded, type ShardState } from "../../kv/index.ts";
+import { ReplicaError } from "../../replica/index.ts";
+import { freezeMsOf } from "../moves/mover.ts";
+import type { ShardsSetup } from "../ports.ts";
+import { first } from "../routing/reads.ts";
+import { stateOf, type Topology } from "../routing/topology.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
+import { codeOf, type Deadline, sleep, TICK_MS, tolerate } from "../tasks.ts";
+import { RemoteSnapshot } from "./remote-snapshot.ts";
+
+/** The open snapshots of all shards. The caller must close each part. */
+export interface StoreSnapshot {
+  /** The ID and the log position are those of shard 0. */
+  readonly clusterId: string;
+  readonly index: number;
+  readonly term: number;
+  /** The highest of any shard. */
+  readonly revision: number;
+  /** Both by shard number. */
+  readonly states: readonly ShardState[];
+  readonly parts: readonly Pick<RemoteSnapshot, "next" | "close">[];
+}
+
+/** What an attempt must undo. */
+interface Attempt {
+  readonly pauses: Map<ShardClient, number>;
+  readonly parts: RemoteSnapshot[];
+  readonly deadline: Deadline;
+}
+
+export class Backups {
+  readonly #setup: ShardsSetup;
+  readonly #topology: Topology;
+  /** This shard's present pause, and when this node first saw it. */
+  #paused = { revision: 0, seenMs: 0 };
+
+  constructor(setup: ShardsSetup, topology: Topology) {
+    this.#setup = setup;
+    this.#topology = topology;
+  }
+
+  /** Whether the local replica's state, as it is now, has the whole store. */
+  hasWholeStore(): boolean {
+    const { own } = this.#topology;
+    own.refresh();
+    return !isSharded(stateOf(own));
+  }
+
+  /**
+   * @returns null if the local replica has the whole store
+   * @throws ReplicaError SHARD_UNAVAILABLE, NOT_BOOTSTRAPPED, OVERLOADED
+   */
+  async open(deadlineMs: number): Promise<StoreSnapshot | null> {
+    const { runtime } = this.#setup;
+    const topology = this.#topology;
+    const deadline = topology.deadline(deadlineMs);
+    while (!this.hasWholeStore()) {
+      const { own, shards } = topology;
+      if (!shards.includes(own))
+        throw new ReplicaError("NOT_BOOTSTRAPPED", `shard ${own.number} isn't part of a store`);
+      // No shard pauses for a backup that a missing one would fail.
+      await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
+      const startedMs = runtime.monotonicMs();
+      try {
+        return await this.#attempt(deadline);
+      } catch (error) {
+        tolerate(error);
+        // Writes get at least half of the time.
+        const restMs = Math.max(TICK_MS, runtime.monotonicMs() - startedMs);
+        if (deadline.leftMs < 2 * restMs) throw error;
+        await sleep(runtime, restMs);
+      }
+    }
+    return null;
+  }
+
+  /** A task of each leader. It reports whether it has changed anything. */
+  async endOverduePause(): Promise<boolean> {
+    const { own } = this.#topology;
+    const nowMs = this.#setup.runtime.monotonicMs();
+    const revision = stateOf(own).pausedAt;
+    if (revision !== this.#paused.revision) this.#paused = { revision, seenMs: nowMs };
+    if (revision === 0 || nowMs - this.#paused.seenMs <= freezeMsOf(this.#setup)) return false;
+    return await resume(own, revision);
+  }
+
+  async #attempt(deadline: Deadline): Promise<StoreSnapshot> {
+    if (this.#topology.shards.some((shard) => stateOf(shard).pausedAt > 0)) throw busy();
+    const attempt: Attempt = { pauses: new Map(), parts: [], deadline };
+    const [opened] = await Promise.allSettled([this.#pauseAndOpen(attempt)]);
+    const pauses = [...attempt.pauses];
+    const lasted = await Promise.all(pauses.map(([shard, revision]) => resume(shard, revision)));
+    const [late] = pauses[lasted.indexOf(false)] ?? [];
+    if (opened.status === "fulfilled" && late === undefined) return opened.value;
+    for (const part of attempt.parts) part.close();
+    if (opened.status === "rejected") throw opened.reason;
+    const why = `the pause of shard ${late?.number} ended before all shards had opened a snapshot`;
+    throw new ReplicaError("OVERLOADED", why);
+  }
+
+  async #pauseAndOpen(attempt: Attempt): Promise<StoreSnapshot> {
+    const { home } = this.#topology;
+    // Shard 0 goes first: its pause keeps out other backups, and fixes the set of shards.
+    await this.#pause(home, attempt);
+    const { shards } = this.#topology;
+    const pausing = shards.slice(1).map((shard) => this.#pause(shard, attempt));
+    for (const one of await Promise.allSettled(pausing))
+      if (one.status === "rejected") throw one.reason;
+    const states = shards.map(stateOf);
+    const { parts, pauses, deadline } = attempt;
+    for (const shard of shards)
+      parts.push(new RemoteSnapshot(this.#setup.runtime, shard, pauses.get(shard) ?? 0));
+    const opened = await Promise.all(parts.map((part) => part.open(deadline)));
+    const revision = Math.max(...opened.map((one) => one.revision));
+    return { ...first(opened), clusterId: home.clusterId, revision, states, parts };
+  }
+
+  async #pause(shard: ShardClient, { pauses, deadline }: Attempt): Promise<void> {
+    const result = await shard.step({ type: "pause" }, deadline).catch((error: unknown) => {
+      // A pause ends by itself, so the client must not hear of an unknown outcome.
+      throw codeOf(error) === "OUTCOME_UNKNOWN" ? shard.unavailable("it didn't pause") : error;
+    });
+    if (result.type === "failed") throw busy();
+    pauses.set(shard, result.revision);
+  }
+}
+
+function busy(): ReplicaError {
+  return new ReplicaError("OVERLOADED", "another backup is starting");
+}
+
+/** @returns whether the pause is known to have lasted until this step */
+async function resume(shard: ShardClient, revision: number): Promise<boolean> {
+  const result = await shard.step({ type: "resume", revision }).catch(tolerate);
+  return result?.type === "settings";
+}

@@ -1,0 +1,73 @@
+/**
+ * The snapshots that this member streams to the coordinators of backups. Each is named by the
+ * revision of its pause. One whose coordinator has gone silent is closed.
+ */
+import { ReplicaError, type SnapshotSource } from "../../replica/index.ts";
+import type { ShardsSetup } from "../ports.ts";
+import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
+import { tolerate } from "../tasks.ts";
+
+/** Each keeps old data on the disk, and one chunk in memory. */
+export const OPEN_SNAPSHOTS_MAX = 8;
+export const SNAPSHOT_IDLE_MS = 120_000;
+
+interface OpenSnapshot {
+  readonly source: Promise<SnapshotSource>;
+  usedAtMs: number;
+  /** The latest read, which is repeated if its response was lost. */
+  last: { readonly sequence: number; readonly chunk: Promise<Uint8Array | null> } | null;
+}
+
+type Setup = Pick<ShardsSetup, "openSnapshot"> & {
+  readonly runtime: Pick<ShardsSetup["runtime"], "monotonicMs">;
+};
+
+/** @throws ReplicaError OVERLOADED if the state was replaced and its old copy deleted */
+export function nextChunk(source: SnapshotSource): Promise<Uint8Array | null> {
+  return new Promise((resolve, reject) => {
+    source.next(resolve, () => {
+      const why = "this node received two snapshots from the leader while it sent the backup";
+      reject(new ReplicaError("OVERLOADED", why));
+    });
+  });
+}
+
+export class OpenSnapshots {
+  readonly #setup: Setup;
+  readonly #open = new Map<number, OpenSnapshot>();
+
+  constructor(setup: Setup) {
+    this.#setup = setup;
+  }
+
+  async open(pause: number): Promise<ResponseOf<"openSnapshot">> {
+    this.close(pause);
+    if (this.#open.size >= OPEN_SNAPSHOTS_MAX)
+      throw new ReplicaError("OVERLOADED", `${this.#open.size} backups are already in progress`);
+    const source = this.#setup.openSnapshot();
+    this.#open.set(pause, { source, usedAtMs: this.#setup.runtime.monotonicMs(), last: null });
+    const { revision, metadata } = await source;
+    return { revision, index: metadata.index, term: metadata.term };
+  }
+
+  async read({ pause, sequence }: RequestOf<"readSnapshot">): Promise<Uint8Array | null> {
+    const open = this.#open.get(pause);
+    if (open !== undefined && sequence === (open.last?.sequence ?? -1) + 1)
+      open.last = { sequence, chunk: open.source.then(nextChunk) };
+    if (open?.last?.sequence !== sequence)
+      throw new ReplicaError("DEADLINE_EXCEEDED", "the backup's snapshot is no longer open");
+    open.usedAtMs = this.#setup.runtime.monotonicMs();
+    return await open.last.chunk;
+  }
+
+  close(pause: number): null {
+    this.#open.get(pause)?.source.then((source) => source.close(), tolerate);
+    this.#open.delete(pause);
+    return null;
+  }
+
+  tick(): void {
+    for (const [pause, { usedAtMs }] of this.#open)
+      if (this.#setup.runtime.monotonicMs() - usedAtMs > SNAPSHOT_IDLE_MS) this.close(pause);
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Binds a restored shard to its new store. Each shard is restored by a run of its own, possibly on
+ * another machine. So the new cluster IDs are derived from what all runs have in common, and shards
+ * of the old store, or of another restore, fail the handshake.
+ */
+import { createHash } from "node:crypto";
+import { isSharded, restoreShards, type ShardMember, type ShardState } from "../../kv/index.ts";
+import { BackupError, type BackupHeader, onlyOneShard } from "../backup-reader.ts";
+import type { BootstrapRequest } from "./bootstrap.ts";
+
+/** Which shard of a sharded backup to restore. */
+export interface ShardChoice {
+  readonly shard: number;
+  /** The node that each shard is restored on, by shard number. */
+  readonly firstMembers: readonly ShardMember[];
+  /** Identifies the restore. */
+  readonly timeMs: number;
+}
+
+/**
+ * @param revision the first one of the new store
+ * @returns undefined for an unsharded backup
+ * @throws BackupError if the backup doesn't have the expected shards
+ */
+export function chooseShard(
+  { fields, shards }: BackupHeader,
+  choice: ShardChoice | undefined,
+  revision: number,
+): ShardState | undefined {
+  const count = shards?.states.length ?? 1;
+  if (choice === undefined) {
+    if (shards === null) return undefined;
+    throw new BackupError(
+      `the backup has ${count} shards, and can't be restored into one cluster: restore each ` +
+        "shard with --shards and --restore-time (docs/operations/backup.md)",
+    );
+  }
+  const { shard, firstMembers, timeMs } = choice;
+  const state = shards?.states[shard];
+  if (state === undefined || count !== firstMembers.length) {
+    const found = shards === null ? "isn't sharded" : `has ${count} shards`;
+    throw new BackupError(`the backup ${found}, but --shards names ${firstMembers.length}`);
+  }
+  const restore = createHash("sha256").update(
+    JSON.stringify([fields, firstMembers, timeMs, revision]),
+  );
+  const entries = state.map.shards.map(({ phase }, number) => ({
+    phase,
+    clusterId: restore.copy().update(String(number)).digest("hex").slice(0, 32),
+    members: firstMembers.slice(number, number + 1),
+  }));
+  return { ...state, map: { ...state.map, shards: entries } };
+}
+
+/**
+ * A store that is back to one shard keeps a shard's state, which its last guest leases need.
+ * @throws BackupError if the state is that of one shard among several
+ */
+export function restoreOnlyShard(
+  old: ShardState | undefined,
+  { clusterId, name, peerAddress }: BootstrapRequest,
+): ShardState | undefined {
+  if (old === undefined) return undefined;
+  if (isSharded(old)) throw onlyOneShard(old);
+  const shards = [{ clusterId, members: [{ name, peerAddress }], phase: "active" as const }];
+  return restoreShards([{ ...old, map: { ...old.map, shards } }]).states[0];
+}
