@@ -24,9 +24,9 @@ import {
 import { defaultNodeProcessLimits, NodeProcess, stopOrphans } from "./node-process.ts";
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
-import { finishRecovery, type RecoveryParts, recover } from "./recovery.ts";
+import { finishRecovery, type RecoveryParts, recover, restoreShards } from "./recovery.ts";
 import { Resharding } from "./resharding.ts";
-import { restoreNode } from "./restore-node.ts";
+import { countShards, restoreNode } from "./restore-node.ts";
 import type { LiveNode } from "./screen.ts";
 
 const TOKEN_TTL_SECONDS = 7 * 24 * 3_600;
@@ -124,9 +124,11 @@ export class Launcher {
     this.#assertPeerPorts(directory);
     const count = settings.nodes ?? directory.record.nodes;
     this.#wanted = new Set(Array.from({ length: count }, (_, i) => i + 1));
-    const wanted = settings.shards ?? directory.record.shards;
+    const restored = settings.restoreFile === null ? 1 : await countShards(settings.restoreFile);
+    const stored = Math.max(restored, directory.record.shards);
+    const wanted = settings.shards ?? stored;
     const present = (directory.shardNumbers().at(-1) ?? 0) + 1;
-    this.#shards = { wanted, known: Math.max(wanted, present, directory.record.shards) };
+    this.#shards = { wanted, known: Math.max(wanted, present, stored) };
     await stopOrphans(this.#allNodesToRun(), print);
     const isRecovered = finishRecovery(this.#recoveryParts);
     const nodes = this.#allNodesToRun();
@@ -143,7 +145,7 @@ export class Launcher {
       directory.secrets,
       nodes.map(({ name }) => name),
     );
-    await this.#restore(directory);
+    await this.#restore(directory, restored);
     if (wanted > directory.record.shards) directory.update({ shards: wanted });
     this.#startNodes(this.#nodesToRun(0));
     if (settings.recovers && !isRecovered) await this.#recover(directory);
@@ -247,7 +249,7 @@ export class Launcher {
   }
 
   /** Puts a backup into the first node; the others join it and receive its state. */
-  async #restore(directory: ClusterDirectory): Promise<void> {
+  async #restore(directory: ClusterDirectory, shards: number): Promise<void> {
     const { settings, env, print } = this.#parts;
     const { restoreFile } = settings;
     if (restoreFile === null) return;
@@ -258,6 +260,7 @@ export class Launcher {
       );
     }
     print(`Restoring ${restoreFile}`);
+    if (shards > 1) return await restoreShards(this.#recoveryParts, restoreFile, shards);
     const signal = this.#stopping.signal;
     const node = describeNode(settings, 1);
     await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal });
@@ -265,9 +268,8 @@ export class Launcher {
 
   /** The running nodes know the voters, so they decide whether a recovery is allowed. */
   async #recover(directory: ClusterDirectory): Promise<void> {
-    if (this.#isSharded) throw new LaunchError("RECOVER doesn't support a sharded store");
     const isNew = directory.record.clusterId === null;
-    if (isNew || (await this.#formation(0, { deadIsFatal: true }).hasQuorum())) {
+    if (isNew || (await this.#hasQuorums(directory))) {
       const reason = isNew
         ? `${directory.path} has no cluster`
         : "a majority of voters has its data";
@@ -278,6 +280,15 @@ export class Launcher {
     await recover(this.#recoveryParts);
     this.#assertNotStopping();
     this.#startNodes(this.#nodesToRun(0));
+  }
+
+  /** Shard 0 is running. This starts the others, until it finds one without a quorum. */
+  async #hasQuorums(directory: ClusterDirectory): Promise<boolean> {
+    for (const shard of [0, ...directory.shardNumbers()]) {
+      if (shard > 0) this.#startNodes(this.#nodesToRun(shard));
+      if (!(await this.#formation(shard, { deadIsFatal: true }).hasQuorum())) return false;
+    }
+    return true;
   }
 
   get #recoveryParts(): RecoveryParts {

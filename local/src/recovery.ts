@@ -8,15 +8,24 @@
  *      `node-N/` belongs to the old cluster, and each start repeats step 3.
  *   3. The new cluster ID is recorded, the old directories move to `removed/`, and `recovered/` is
  *      renamed to `node-1/`.
+ *
+ * A sharded store is replaced as a whole, also by a restore. The first node of each further shard
+ * is built in `recovering/shard-S/`, and takes its place before that of shard 0.
  */
-import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { ClusterDirectory } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
-import { describeNode, type LaunchSettings, type LocalNode } from "./launch-settings.ts";
+import {
+  describeNode,
+  type LaunchSettings,
+  type LocalNode,
+  shardDirectory,
+} from "./launch-settings.ts";
 import { byLogEnd, type LogEnd } from "./lost-quorum.ts";
+import { writeNodeConfig } from "./node-config.ts";
 import { writePrivateFile } from "./private-files.ts";
-import { runSnapshotTool } from "./restore-node.ts";
+import { cannotRestore, runSnapshotTool } from "./restore-node.ts";
 
 const UNFINISHED = "recovering";
 const COMMITTED = "recovered";
@@ -39,7 +48,14 @@ type Contents =
 /** All nodes must be stopped. @throws LaunchError; the old cluster is then unchanged */
 export async function recover(parts: RecoveryParts): Promise<void> {
   const { settings, directory, print } = parts;
-  const survivor = await chooseSurvivor(parts);
+  const survivor = await chooseSurvivor(parts, 0);
+  if (survivor === undefined) {
+    throw new LaunchError(
+      `no node has usable data of cluster ${directory.record.clusterId}. Nothing was changed.\n` +
+        "Restore a backup instead: see docs/operations/backup.md.",
+    );
+  }
+  if (directory.shardNumbers().length > 0) return await recoverShards(parts, survivor);
   print(`Recovering from ${survivor.name}. Writes that reached only other nodes are lost.`);
   const first = describeNode(settings, 1);
   const unfinished = join(directory.path, UNFINISHED);
@@ -51,10 +67,80 @@ export async function recover(parts: RecoveryParts): Promise<void> {
     const message = `${survivor.name} can't be salvaged: ${messageOf(cause)}\n${advice}`;
     throw new LaunchError(message, { cause });
   });
-  const { identity, keys } = JSON.parse(output);
-  writePrivateFile(join(unfinished, CLUSTER_ID_FILE), identity.clusterId);
-  renameSync(unfinished, join(directory.path, COMMITTED));
-  print(`Recovered ${keys} keys as the new cluster ${identity.clusterId}`);
+  commit(parts, [output], "Recovered");
+}
+
+/** @param home the survivor of shard 0 */
+async function recoverShards(parts: RecoveryParts, home: LocalNode): Promise<void> {
+  const { directory, print } = parts;
+  const survivors = [home];
+  for (const shard of directory.shardNumbers()) {
+    // The tool knows whether the store needs a shard that has none.
+    const survivor = await chooseSurvivor(parts, shard);
+    if (survivor !== undefined) survivors.push(survivor);
+  }
+  const names = survivors.map(({ name }) => name).join(", ");
+  print(`Recovering from ${names}. Writes that reached only other nodes are lost.`);
+  print("The shards may be from different moments: a write may survive without an earlier one.");
+  mkdirSync(join(directory.path, UNFINISHED), { mode: 0o700 });
+  const file = join(directory.path, UNFINISHED, "salvaged.kvsnap");
+  const words = ["salvage", ...survivors.map(({ dataDir }) => dataDir), file];
+  const output = await runSnapshotTool(words, { ...parts, node: home }).catch((cause: unknown) => {
+    const advice = "Nothing was changed. To leave a node out, move its directory away.";
+    throw new LaunchError(`the store can't be salvaged: ${messageOf(cause)}\n${advice}`, { cause });
+  });
+  for (const range of JSON.parse(output).incompleteRanges ?? [])
+    print(`No survivor has all keys from ${range}. Compare them with a backup.`);
+  const outputs = await buildShards(parts, file, survivors.length);
+  rmSync(file);
+  commit(parts, outputs, "Recovered");
+}
+
+/** Restores a sharded backup, all or nothing. @throws LaunchError */
+export async function restoreShards(
+  parts: RecoveryParts,
+  file: string,
+  count: number,
+): Promise<void> {
+  const outputs = await buildShards(parts, file, count);
+  parts.directory.update({ shards: count });
+  commit(parts, outputs, "Restored");
+}
+
+/** Builds the first node of each shard. @returns what the tool has printed for each */
+async function buildShards(
+  parts: RecoveryParts,
+  restoreFile: string,
+  count: number,
+): Promise<readonly string[]> {
+  const { path, secrets } = parts.directory;
+  const nodes = Array.from({ length: count }, (_, shard) => describeNode(parts.settings, 1, shard));
+  const members = nodes.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",");
+  const flags = count > 1 ? ["--shards", members, "--restore-time", new Date().toISOString()] : [];
+  const outputs: string[] = [];
+  for (const [shard, node] of nodes.entries()) {
+    writeNodeConfig(node, secrets);
+    const target = join(shardDirectory(join(path, UNFINISHED), shard), basename(node.dataDir));
+    const settings = ["--config", node.configFile, `--dataDir=${target}`];
+    const words = ["restore", restoreFile, ...flags, ...settings];
+    try {
+      outputs.push(await runSnapshotTool(words, { ...parts, node }));
+    } catch (cause) {
+      throw cannotRestore({ restoreFile, secrets }, cause);
+    }
+  }
+  return outputs;
+}
+
+/** @param outputs of the tool, for each shard */
+function commit(parts: RecoveryParts, outputs: readonly string[], verb: string): void {
+  const { directory, print } = parts;
+  const shards = outputs.map((output) => JSON.parse(output));
+  const { clusterId } = shards[0].identity;
+  const keys = shards.reduce((sum, shard) => sum + shard.keys, 0);
+  writePrivateFile(join(directory.path, UNFINISHED, CLUSTER_ID_FILE), clusterId);
+  renameSync(join(directory.path, UNFINISHED), join(directory.path, COMMITTED));
+  print(`${verb} ${keys} keys as the new cluster ${clusterId}`);
   finishRecovery(parts);
 }
 
@@ -68,34 +154,35 @@ export function finishRecovery({ settings, directory, print }: RecoveryParts): b
   if (!existsSync(committed)) return false;
   // This also syncs the directory, so the commit is durable before anything is moved.
   directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
-  for (const id of directory.nodeIds()) {
-    const node = describeNode(settings, id);
-    print(`The old directory of ${node.name} is kept in ${directory.setAside(node)}`);
+  for (const shard of [...directory.shardNumbers(), 0]) {
+    const built = shardDirectory(committed, shard);
+    if (!existsSync(built)) continue;
+    for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {
+      const hasRun = readdirSync(node.directory).some((name) => name !== basename(node.configFile));
+      if (hasRun) print(`The old directory of ${node.name} is kept in ${directory.setAside(node)}`);
+      else rmSync(node.directory, { recursive: true });
+    }
+    renameSync(built, describeNode(settings, 1, shard).directory);
   }
-  const first = describeNode(settings, 1);
-  renameSync(committed, first.directory);
-  rmSync(join(first.directory, CLUSTER_ID_FILE));
+  rmSync(join(describeNode(settings, 1).directory, CLUSTER_ID_FILE));
   return true;
 }
 
 /** Reports what each node has, and returns the member with the most advanced log. */
-async function chooseSurvivor(parts: RecoveryParts): Promise<LocalNode> {
+async function chooseSurvivor(parts: RecoveryParts, shard: number): Promise<LocalNode | undefined> {
   const { settings, directory, print } = parts;
-  const { clusterId } = directory.record;
+  // Only the shard map has the other shards' IDs. The salvage checks them.
+  const clusterId = shard === 0 ? directory.record.clusterId : null;
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
-  for (const node of directory.nodeIds().map((id) => describeNode(settings, id))) {
+  for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {
     const words = ["salvage", node.dataDir, "--dry-run"];
     const contents: Contents = JSON.parse(await runSnapshotTool(words, { ...parts, node }));
     print(`  ${node.name}: ${describeContents(contents, clusterId)}`);
-    const isOurs = contents.state === "member" && contents.clusterId === clusterId;
+    const isOurs =
+      contents.state === "member" && (clusterId === null || contents.clusterId === clusterId);
     if (isOurs && contents.lastIndex > 0) survivors.push({ ...contents, node });
   }
-  const [best] = survivors.sort(byLogEnd);
-  if (best !== undefined) return best.node;
-  throw new LaunchError(
-    `no node has usable data of cluster ${clusterId}. Nothing was changed.\n` +
-      "Restore a backup instead: see docs/operations/backup.md.",
-  );
+  return survivors.sort(byLogEnd)[0]?.node;
 }
 
 function describeContents(contents: Contents, clusterId: string | null): string {
@@ -105,7 +192,8 @@ function describeContents(contents: Contents, clusterId: string | null): string 
     case "damaged":
       return `damaged: ${contents.reason}`;
     case "member":
-      if (contents.clusterId !== clusterId) return `data of another cluster, ${contents.clusterId}`;
+      if (clusterId !== null && contents.clusterId !== clusterId)
+        return `data of another cluster, ${contents.clusterId}`;
       return `log up to entry ${contents.lastIndex} of term ${contents.lastTerm}`;
   }
 }

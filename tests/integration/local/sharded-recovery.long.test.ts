@@ -1,0 +1,45 @@
+/** `RESTORE` and `RECOVER` with a sharded store. */
+import assert from "node:assert/strict";
+import { cpSync, readdirSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { KVStoreClient } from "@kvcluster/client";
+import { chooseShardedPorts, type LocalRun, makeDirectory, run } from "./launched.test-kit.ts";
+
+const KEYS = ["a/key", "z/key"];
+
+async function connect(local: LocalRun): Promise<KVStoreClient> {
+  await local.isUp();
+  return new KVStoreClient({ endpoints: local.balancer, auth: { token: local.token } });
+}
+
+async function verifyAndStop(local: LocalRun): Promise<void> {
+  await using client = await connect(local);
+  assert.deepEqual(await Array.fromAsync(client.list({}), (entry) => entry.keyText()), KEYS);
+  for (const [shard, key] of KEYS.entries())
+    assert.equal((await client.put(key, "")).revision % 16, shard);
+  assert.equal(await local.interrupt(), 0, local.output);
+}
+
+test("a sharded store is restored, loses the quorum of one shard, and recovers", async () => {
+  const [old, data] = [makeDirectory(), makeDirectory()];
+  const file = join(makeDirectory(), "store.kvsnap");
+  const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0" };
+  const first = run({ ...env, KV_DATA: old, NODES: "1", SHARDS: "2" });
+  await using client = await connect(first);
+  for (const key of KEYS) await client.put(key, "");
+  await writeFile(file, (await client.snapshot()).body);
+  await verifyAndStop(first);
+
+  cpSync(join(old, "secrets"), join(data, "secrets"), { recursive: true });
+  await verifyAndStop(run({ ...env, NODES: "2", RESTORE: file }));
+
+  rmSync(join(data, "shard-1/node-1/data"), { recursive: true });
+  const killed = run({ ...env, RECOVER: "1" });
+  await killed.shows(/Recovering from node-., s1-node-2[\s\S]*Recovered 2 keys/);
+  killed.child.kill("SIGKILL");
+  await killed.ended();
+  await verifyAndStop(run({ ...env, NODES: "1" }));
+  assert.equal(readdirSync(join(data, "removed")).filter((name) => /node-1/.test(name)).length, 2);
+});
