@@ -37,7 +37,8 @@ test("a sharded store is restored, loses the quorum of one shard, and recovers",
 
   rmSync(join(data, "shard-1/node-1/data"), { recursive: true });
   const killed = run({ ...env, RECOVER: "1" });
-  await killed.shows(/Recovering from node-., s1-node-2[\s\S]*Recovered 2 keys/);
+  await killed.shows(/Recovering from node-., s1-node-2/);
+  await killed.shows(/Recovered 2 keys/);
   killed.child.kill("SIGKILL");
   await killed.ended();
   await verifyAndStop(run({ ...env, NODES: "1" }));
