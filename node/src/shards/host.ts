@@ -80,6 +80,8 @@ export class Host {
       openSnapshot: (pause) => this.snapshots.open(pause),
       readSnapshot: (request) => this.snapshots.read(request),
       closeSnapshot: async (pause) => this.snapshots.close(pause),
+      adminRead: setup.admin ?? rejectAdmin,
+      adminChange: setup.admin ?? rejectAdmin,
     };
   }
 
@@ -189,6 +191,10 @@ export class Host {
     while (this.#revision <= revision && !deadline.hasPassed) await this.#applied.wait();
     return null;
   }
+}
+
+function rejectAdmin(): Promise<never> {
+  return Promise.reject(new ReplicaError("STARTING", "this node serves no forwarded requests"));
 }
 
 async function getEach(

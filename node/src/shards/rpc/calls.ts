@@ -152,6 +152,9 @@ interface Methods {
   openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
   readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
   closeSnapshot: [number, null];
+  /** An administrator's request about this shard's members. Only the service can decode it. */
+  adminRead: [Uint8Array, Uint8Array];
+  adminChange: [Uint8Array, Uint8Array];
 }
 
 export type Method = keyof Methods;
@@ -266,6 +269,8 @@ export const FORMATS: {
   openSnapshot: [u64, struct({ revision: u64, index: u64, term: u64 })],
   readSnapshot: [struct({ pause: u64, sequence: u64 }), or(bytes, null)],
   closeSnapshot: [u64, nothing],
+  adminRead: [bytes, bytes],
+  adminChange: [bytes, bytes],
 };
 
 export const methodFormat: Format<Method> = oneOf(
@@ -280,7 +285,13 @@ export const NEED_LEADER: ReadonlySet<Method> = new Set<Method>([
   "advance",
   "timeToLive",
   "readBatch",
+  "adminChange",
 ]);
+
+/** Without a response, the outcome of such a call is unknown, so it's never sent again. */
+export function isChange(method: Method): boolean {
+  return method === "propose" || method === "adminChange";
+}
 
 /** A frame is sent as soon as it has this size. */
 export const FRAME_BYTES: number = 256 * 1024;
