@@ -21,7 +21,7 @@ export function readShardChoice(
     return "restoring a shard needs --shards, --restore-time and the setting sharding.shard";
   const timeMs = /^\d{4}-.*T.*Z$/.test(time) ? Date.parse(time) : Number.NaN;
   if (!(nowMs - timeMs >= AGE_MS.min && nowMs - timeMs <= AGE_MS.max))
-    return `--restore-time must be a UTC time of the last day, like ${new Date(nowMs).toISOString()}`;
+    return `--restore-time must be within the last day, like ${new Date(nowMs).toISOString()}`;
   const firstMembers = [];
   for (const entry of shards.split(",")) {
     const [, member, peerAddress] = /^([^=\s]+)=([^=\s]+:\d+)$/.exec(entry) ?? [];

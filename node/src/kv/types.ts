@@ -301,7 +301,7 @@ export type ShardStep =
   | { readonly type: "discard"; readonly move: number }
   /** Deletes a part of the move's garbage. */
   | { readonly type: "purge"; readonly move: number }
-  /** For a backup: keeps all keys and tenures as they are. The result's revision names the pause. */
+  /** For a backup: keeps keys and tenures as they are. The result's revision names the pause. */
   | { readonly type: "pause" }
   /** Ends the pause of this revision. It fails if that has ended before. */
   | { readonly type: "resume"; readonly revision: number }

@@ -16,7 +16,9 @@ async function connect(local: LocalRun): Promise<KVStoreClient> {
 
 async function verifyAndStop(local: LocalRun): Promise<void> {
   await using client = await connect(local);
-  assert.deepEqual(await Array.fromAsync(client.list({}), (entry) => entry.keyText()), KEYS);
+  const keys: string[] = [];
+  for await (const entry of client.list({})) keys.push(entry.keyText());
+  assert.deepEqual(keys, KEYS);
   for (const [shard, key] of KEYS.entries())
     assert.equal((await client.put(key, "")).revision % 16, shard);
   assert.equal(await local.interrupt(), 0, local.output);

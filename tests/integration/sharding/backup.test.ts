@@ -65,8 +65,10 @@ async function backUp(via: number): Promise<{ bytes: Buffer; keys: readonly stri
   return { bytes, keys: keys.sort() };
 }
 
-function listKeys(via = 0): Promise<readonly string[]> {
-  return Array.fromAsync(store.via(via).list({}), (entry) => entry.keyText());
+async function listKeys(via = 0): Promise<readonly string[]> {
+  const keys: string[] = [];
+  for await (const entry of store.via(via).list({})) keys.push(entry.keyText());
+  return keys;
 }
 
 async function wipe(): Promise<void> {
