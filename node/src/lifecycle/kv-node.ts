@@ -477,6 +477,7 @@ export class KvNode implements NodeService {
       port: (writer) => this.#localPort(writer),
       admin: this.#adminHandler,
       usage: () => usage.local(),
+      openSnapshot: () => this.openSnapshot(),
       freeBytes: () => monitor.spareBytes(),
     });
   }

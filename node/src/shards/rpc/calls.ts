@@ -148,6 +148,10 @@ interface Methods {
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
+  /** These three go to one member, and name a backup's snapshot by the revision of its pause. */
+  openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
+  readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
+  closeSnapshot: [number, null];
   /** An administrator's request about this shard's members. Only the service can decode it. */
   adminRead: [Uint8Array, Uint8Array];
   adminChange: [Uint8Array, Uint8Array];
@@ -262,6 +266,9 @@ export const FORMATS: {
     }),
   ],
   load: [nothing, struct({ perSecond: u64, keys: list(text) })],
+  openSnapshot: [u64, struct({ revision: u64, index: u64, term: u64 })],
+  readSnapshot: [struct({ pause: u64, sequence: u64 }), or(bytes, null)],
+  closeSnapshot: [u64, nothing],
   adminRead: [bytes, bytes],
   adminChange: [bytes, bytes],
 };
