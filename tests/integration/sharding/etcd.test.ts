@@ -178,11 +178,13 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
   await stream.receives("c/w");
 });
 
-scenario("a shard that is down stops only the renewals of its own keys on a stream", async () => {
+scenario("a shard that is down stops only the renewals that must check its keys", async () => {
   using client = grpc(1);
   using json = gateway(1);
   const [healthy, affected] = [await grant(), await grant()];
-  await json.call("kv/put", { key: base64("b/leased"), lease: `${healthy}` });
+  await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
+  // The span of this one exceeds each of the client's prefixes.
+  await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
   await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
   await whileDown(2, async () => {
     const stream = client.open("LeaseKeepAlive");

@@ -294,7 +294,8 @@ export class Leases {
         return;
       }
       const attached = own.flatMap(({ key }) => (key === undefined ? [] : [key]));
-      const denial = await findDenial(replica, lease, { writable, attached }).catch((error) => {
+      const use = { writable, attached, isSharded: this.#gate.isSharded };
+      const denial = await findDenial(replica, lease, use).catch((error) => {
         if (unchecked === undefined || codeOf(error) !== "SHARD_UNAVAILABLE") throw error;
         unchecked.set(id, error);
         return null;

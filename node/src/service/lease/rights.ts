@@ -6,6 +6,7 @@
  * attach a key that keeps its creator from renewing it. So a lease also stores the prefixes that
  * its creator could write. They only ever restrict. An imported lease has the empty prefix.
  */
+import { fromBound, LAST, toBound } from "../../kv/index.ts";
 import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
@@ -47,13 +48,19 @@ export async function locateKeys(
 export async function findDenial(
   replica: ReplicaPort,
   lease: LeaseRow,
-  use: { readonly writable: PrefixSet; readonly attached: readonly Uint8Array[] },
+  use: {
+    readonly writable: PrefixSet;
+    readonly attached: readonly Uint8Array[];
+    readonly isSharded: boolean;
+  },
 ): Promise<string | null> {
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
+  const creator = PrefixSet.decode(lease.owner);
+  // This needs no shard with its keys to be up. Only a sharded store keeps the span current.
+  if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;
-  const creator = PrefixSet.decode(lease.owner);
   // This client could delete every key of the creator anyway.
   if (writable.covers(creator)) return null;
   if (keys === "none" && !writable.overlaps(creator)) {
@@ -62,6 +69,11 @@ export async function findDenial(
   return attached.every((key) => creator.has(key))
     ? null
     : "the lease's creator may not write this key, and could no longer renew the lease";
+}
+
+function isSpanInside({ span }: LeaseRow, prefixes: PrefixSet): boolean {
+  const end = span === undefined ? null : prefixes.endOf(fromBound(span.start));
+  return span !== undefined && end !== null && span.end <= (toBound(end) || LAST);
 }
 
 export const NEEDS_ALL_KEYS = 'it needs "write" on all keys of the lease';

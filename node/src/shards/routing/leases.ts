@@ -42,7 +42,9 @@ export class ShardedLeases {
   /** A guest on shard 0 is a lease that has ended. */
   async get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
     const rows = await this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
-    return rows.map((row) => (row === undefined || isGuest(row) ? undefined : row));
+    return rows.map((row) =>
+      row === undefined || isGuest(row) ? undefined : { ...row, span: this.#spanOf(row) },
+    );
   }
 
   async list(from: bigint, max: number): Promise<readonly LeaseRow[]> {
