@@ -305,8 +305,9 @@ export class RoutedReplica implements ReplicaPort {
     }
     const { writer } = this.#request;
     const propose = async (shard: ShardClient, command: Command): Promise<CommandResult | null> => {
+      const { report } = shard;
       const result = await shard.call("propose", { command, writer }, deadline);
-      return result.type === "failed" && this.#isRetried(shard, result.code) ? null : result;
+      return result.type === "failed" && this.#isRetried(result.code, report) ? null : result;
     };
     return new SplitWrite(whole, { topology: this.#topology, deadline, propose }).run();
   }
