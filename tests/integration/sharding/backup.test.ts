@@ -55,7 +55,9 @@ async function grant(ttlMs: number): Promise<string> {
 
 async function tool(...words: readonly string[]): Promise<Record<string, unknown>> {
   const program = programOf("node/src/bin/snapshot-tool.ts");
-  return JSON.parse((await promisify(execFile)(process.execPath, [program, ...words])).stdout);
+  return JSON.parse(
+    (await promisify(execFile)(process.execPath, [program, ...words], { env: {} })).stdout,
+  );
 }
 
 async function backUp(via: number): Promise<{ bytes: Buffer; keys: readonly string[] }> {
