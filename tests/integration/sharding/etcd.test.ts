@@ -53,7 +53,7 @@ async function whileDown(shard: number, run: () => Promise<void>): Promise<void>
   } finally {
     nodeOf(shard).start();
     for (const via of SHARDS)
-      await eventually("all shards serve", () => Array.fromAsync(store.via(via).list({})));
+      await eventually("all shards serve", () => store.via(via).pages({}).next());
   }
 }
 
@@ -207,7 +207,7 @@ scenario("a contender that leaves while its shard is down doesn't keep the lock"
     eventually(
       `the queue has ${count} keys`,
       async () =>
-        (await Array.fromAsync(store.via(1).list({ prefix: "c/lock/" }))).length === count,
+        (await store.via(1).pages({ prefix: "c/lock/" }).next()).value?.entries.length === count,
     );
   using client = grpc(1);
   await client.call("Campaign", await contender());
