@@ -164,6 +164,7 @@ export class Shard {
       },
       usage: () => [],
       freeBytes: () => 2 ** 40,
+      openSnapshot: () => Promise.reject(new Error("the simulation takes no backups")),
     });
     this.#nodes.set(host, { nodeProcess, shards });
     return shards;
