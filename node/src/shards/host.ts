@@ -101,7 +101,7 @@ export class Host {
     return raft.role === "leader" ? "leader" : "follower";
   }
 
-  report(role: Report["role"]): Report {
+  report(role: Report["role"]): Omit<Report, "reaches"> {
     const { shard, keys } = this.#setup;
     const { raft, state } = this.#setup.driver().status();
     const { sealingKey, reencryption } = state.settings;

@@ -184,7 +184,8 @@ export class Shards implements Router, OtherShards {
     if (!isNews && atMs - last.atMs < REPORT_MS) return;
     this.#published = { role, stateIndex, atMs };
     this.topology.connect();
-    this.#server.publish(this.#host.report(role));
+    const reaches = this.topology.shards.flatMap((one) => (one.leader === null ? [] : one.number));
+    this.#server.publish({ ...this.#host.report(role), reaches });
   }
 
   /** Repeats a task while this node leads a shard of the store. A failed step is planned again. */

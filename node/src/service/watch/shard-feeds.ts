@@ -5,8 +5,10 @@
  * When a range moves, its watches change to a feed that also has the target, before their feed can
  * pass the release. Once they have passed it, they change to a feed without the source.
  */
+
 import { type Interval, keyInterval, overlaps } from "../../kv/index.ts";
 import { Feed, type ShardSet, type Shards, tolerate } from "../../shards/index.ts";
+import { ApiError } from "../api-error.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 import type { Watch } from "./cursor.ts";
@@ -128,7 +130,13 @@ export class ShardFeeds {
     const set = fits ? wanted : (1 << shards.topology.shards.length) - 1;
     const known = this.#open.get(set);
     if (known !== undefined) return known;
-    const feed = new Feed(shards.topology, set, (revision) => dispatcher.onApplied(revision));
+    const feed = new Feed(shards.topology, set, (revision) => {
+      dispatcher.onApplied(revision);
+      const lost = shards.topology.findCutOff(set);
+      if (lost === undefined) return;
+      const why = `this node is cut off from shard ${lost.number}. Reconnect to another node`;
+      fail(new ApiError("STALENESS_EXCEEDED", why));
+    });
     const history = new History(
       {
         events: (from, bytesMax) => feed.events(from, bytesMax),

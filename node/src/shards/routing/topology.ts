@@ -20,7 +20,7 @@ import { ReplicaError } from "../../replica/index.ts";
 import type { Host } from "../host.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { ShardClient } from "../rpc/shard-client.ts";
-import { Deadline, Signal } from "../tasks.ts";
+import { Deadline, Signal, TICK_MS } from "../tasks.ts";
 
 /** The part of an interval that one tenure covers. */
 export interface Piece extends Interval {
@@ -44,6 +44,8 @@ const NO_MAP: ShardMap = {
   last: null,
 };
 const FIRST_STATES = { home: firstShardState(0, NO_MAP), other: firstShardState(1, NO_MAP) };
+/** Longer than it takes to reconnect to a shard that has come back. */
+const CUT_OFF_MS = 6000;
 const LATEST = Number.POSITIVE_INFINITY;
 
 /** A shard's state. One that hasn't reported yet owns nothing. */
@@ -66,6 +68,7 @@ export class Topology {
   readonly listeners: Set<(moved: readonly Interval[]) => void> = new Set();
   readonly #setup: ShardsSetup;
   readonly #host: Host;
+  readonly #cutOffMs = new Map<number, number>();
   #isClosed = false;
 
   constructor(setup: ShardsSetup, host: Host) {
@@ -99,7 +102,18 @@ export class Topology {
 
   tick(): void {
     for (const shard of new Set([this.own, ...this.shards])) shard.tick();
+    for (const { number, isDown } of this.shards) {
+      const reaches = ({ links }: ShardClient): boolean =>
+        links.some(({ report }) => report?.reaches.includes(number));
+      const isCutOff = isDown && this.shards.some(reaches);
+      this.#cutOffMs.set(number, isCutOff ? (this.#cutOffMs.get(number) ?? 0) + TICK_MS : 0);
+    }
     this.changed.notify();
+  }
+
+  /** Finds a shard of the set that is down only for this node: others reach its leader. */
+  findCutOff(set: ShardSet): ShardClient | undefined {
+    return this.membersOf(set).find(({ number }) => (this.#cutOffMs.get(number) ?? 0) > CUT_OFF_MS);
   }
 
   /** Follows the map's shards and their members. */

@@ -83,6 +83,8 @@ export interface Report {
   readonly usage: readonly QuotaUsage[];
   /** The latest move that it had decided when it counted that. */
   readonly decidedMove: number;
+  /** The shards whose leaders it's connected to. */
+  readonly reaches: readonly number[];
 }
 
 export interface Trailer {
@@ -319,6 +321,7 @@ const report = struct<Report>({
   isReencrypted: flag,
   freeBytes: u64,
   decidedMove: u64,
+  reaches: list(u8),
   usage: list(struct({ prefix: text, keys: u64, bytes: u64 })),
 });
 
