@@ -2,6 +2,7 @@
  * What sharding gains and costs. More processes can't be faster on the same cores, so each node
  * gets the same CPU quota, which stands in for a machine of its own.
  */
+import { join } from "node:path";
 import { environmentWith } from "../../../tests/integration/harness/memory-limit.test-kit.ts";
 import type { TestNode } from "../../../tests/integration/harness/node.test-kit.ts";
 import { ShardedStore } from "../../../tests/integration/harness/sharded-store.test-kit.ts";
@@ -24,6 +25,7 @@ const PREFIX = "bench/256/";
 const BLOCKS = 6;
 const IN_FLIGHT_PER_NODE = 128;
 const data = { valueBytes: 256, keys: 1000 * BLOCKS };
+const program = join(import.meta.dirname, "../../../node/dist/main.js");
 const MOVES_PER_ROUND = 34;
 
 const LAYOUTS = [
@@ -40,7 +42,13 @@ class Subject {
   constructor(context: BenchContext, { shards, nodes }: (typeof LAYOUTS)[number]) {
     const settings = shards === 1 ? { sharding: { shard: -1 } } : {};
     const environment = environmentWith(1024);
-    this.store = new ShardedStore(shards, { nodes, servesEtcd: true, settings, environment });
+    this.store = new ShardedStore(shards, {
+      nodes,
+      servesEtcd: true,
+      settings,
+      environment,
+      program,
+    });
     this.#context = context;
   }
 

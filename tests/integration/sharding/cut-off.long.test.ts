@@ -20,7 +20,7 @@ test("a node that alone is cut off from a shard sends its watchers away", DEADLI
     const headers = { authorization: `Bearer ${await store.shard(0).adminToken()}` };
     const { clientAddress } = store.shard(1).node("s1-node-1");
     const watch = await fetch(`${clientAddress}/v1/watch?prefix=c/`, { headers });
-    network.set("s1-node-1", "s2-node-1", { type: "delayed", delayMs: DEADLINE.timeout });
+    network.set("s1-node-1", "s2-node-1", { type: "held" });
     assert.match(await watch.text(), /cut off from shard 2/);
   }),
 );
