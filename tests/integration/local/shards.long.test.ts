@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { KVStoreClient } from "@kvcluster/client";
+import { type Entry, KVStoreClient } from "@kvcluster/client";
 import {
   chooseShardedPorts,
   eventually,
@@ -29,7 +29,8 @@ function start(shards = "", nodes = "1"): LocalRun {
 async function verifyAndStop(launched: LocalRun, shards: number): Promise<void> {
   await launched.isUp();
   assert.doesNotMatch(launched.output, /unexpected response/);
-  const entries = await Array.fromAsync(client.list({ prefix: "" }));
+  const entries: Entry[] = [];
+  for await (const entry of client.list()) entries.push(entry);
   assert.deepEqual(
     entries.map((entry) => entry.text()),
     keys.map(valueFor),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import { type BatchItem, mintToken } from "@kvcluster/client";
+import { type BatchItem, type Entry, mintToken } from "@kvcluster/client";
 import { prepareMove, put } from "../etcd/copy.test-kit.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -46,8 +46,10 @@ function numbered(prefix: string, length: number): readonly string[] {
   return Array.from({ length }, (_, at) => `${prefix}${at}`);
 }
 
-function entries() {
-  return Array.fromAsync(store.via(0).list());
+async function entries(): Promise<Entry[]> {
+  const all: Entry[] = [];
+  for await (const entry of store.via(0).list()) all.push(entry);
+  return all;
 }
 
 scenario("2,000 partitions take one revision on each shard", async () => {
