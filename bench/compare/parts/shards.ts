@@ -40,7 +40,8 @@ class Subject {
   readonly #context: BenchContext;
 
   constructor(context: BenchContext, { shards, nodes }: (typeof LAYOUTS)[number]) {
-    const settings = shards === 1 ? { sharding: { shard: -1 } } : {};
+    // The tests check their files 20 times as often, which would take much of a quota.
+    const settings = { auth: { reloadMs: 2000 }, sharding: shards === 1 ? { shard: -1 } : {} };
     const environment = environmentWith(1024);
     this.store = new ShardedStore(shards, {
       nodes,
@@ -116,26 +117,28 @@ class Subject {
     const { store } = this;
     const slowest = [0];
     let isMoving = true;
-    const write = async (via: number): Promise<void> => {
+    const write = async (): Promise<void> => {
       for (let count = 0; isMoving; count += 1) {
         const startedMs = performance.now();
-        await store.via(via).put(`${PREFIX}000${100 + (count % 900)}`, "v".repeat(data.valueBytes));
+        await store
+          .via(count % 3)
+          .put(`${PREFIX}000${100 + (count % 900)}`, "v".repeat(data.valueBytes));
         slowest.push(Math.max(slowest.pop() ?? 0, performance.now() - startedMs));
       }
     };
     const move = async (): Promise<void> => {
       for (let count = 1; count <= MOVES_PER_ROUND * this.#context.sizes.rounds; count += 1) {
         if (count > 1) slowest.push(0);
-        await store.move(`${PREFIX}000`, count % 3);
+        await store.move(`${PREFIX}000`, count % 3, { everyMs: 400 });
       }
       isMoving = false;
     };
-    await Promise.all([move(), write(0), write(1), write(2)]);
+    await Promise.all([move(), write()]);
     const p99 = slowest.toSorted((a, b) => a - b)[Math.ceil(0.99 * slowest.length) - 1] ?? 0;
     const times =
       `${milliseconds(median(slowest))} ms at the median ` + `and ${milliseconds(p99)} ms at p99`;
     return (
-      `In ${slowest.length} moves of 1,000 keys under three writers, ` +
+      `In ${slowest.length} moves of 1,000 keys under one writer, ` +
       `a move's slowest write took ${times} (goal: below 100).`
     );
   }

@@ -4,7 +4,7 @@ import type { KVStoreClient, KVStoreClientOptions } from "@kvcluster/client";
 import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
 import { type ClusterOptions, TestCluster } from "./cluster.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
-import { eventually, WAIT_MS } from "./polling.test-kit.ts";
+import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
 
 export class ShardedStore {
   /** By number. The nodes of shard 1 are `s1-node-1` and so on. */
@@ -80,16 +80,20 @@ export class ShardedStore {
     return await this.settled();
   }
 
-  async move(prefix: string, shard: number): Promise<void> {
+  async move(prefix: string, shard: number, wait: WaitOptions = {}): Promise<void> {
     await this.via(0).admin.moveRange({ prefix, shard });
-    assert.equal((await this.settled()).lastMove?.cancelReason ?? "", "");
+    assert.equal((await this.settled(wait)).lastMove?.cancelReason ?? "", "");
   }
 
-  settled(): Promise<ShardsResponse> {
-    return eventually("the shards have settled", async () => {
-      const status = await this.via(0).admin.shards();
-      return status.settled && status;
-    });
+  settled(wait: WaitOptions = {}): Promise<ShardsResponse> {
+    return eventually(
+      "the shards have settled",
+      async () => {
+        const status = await this.via(0).admin.shards();
+        return status.settled && status;
+      },
+      wait,
+    );
   }
 
   /** Runs a part of a test. A failure shows the end of every node's log. */
