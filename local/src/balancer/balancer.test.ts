@@ -80,7 +80,7 @@ test("reads spread, writes go to the leader and follow it when it moves", async 
   assert.equal(c.received.length - before, 10);
 });
 
-test("with several shards, writes spread, and only shard 0 gets requests about members", async () => {
+test("with shards, writes spread, and only shard 0 gets requests about members", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   for (const node of [a, b]) lead(node, [node]);
   const balancer = await startBalancer([a, b], { checkTimeoutMs: 30_000 }, [b]);

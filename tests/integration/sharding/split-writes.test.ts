@@ -77,7 +77,8 @@ scenario("an invalid or forbidden request changes no partition", async () => {
   const secret = Buffer.from(readFileSync(store.shard(0).secrets.tokenSecret, "utf8").trim());
   const send = async (prefix: string, second: object, more: object = {}): Promise<unknown> => {
     const grants = [{ prefix, verbs: ["write"] }] as const;
-    const authorization = `Bearer ${mintToken({ secret, subject: "anna", ttlSeconds: 600, grants })}`;
+    const token = mintToken({ secret, subject: "anna", ttlSeconds: 600, grants });
+    const authorization = `Bearer ${token}`;
     const first = { type: "put", key: "p/a", value: "" };
     const response = await fetch(`${store.nodes[0]?.clientAddress}/v1/batch?atomic=false`, {
       method: "POST",
