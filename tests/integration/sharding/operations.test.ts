@@ -136,7 +136,7 @@ scenario("a lease's keys go from all shards when it's revoked or expires", async
   await store.move("l/", 2);
   await lease.revoke();
   for (const key of keys) assert.equal(await store.via(0).get(key), null);
-  assert.equal((await http(2, "/v1/kv/b/short?ttl=1s", { method: "PUT" })).status, 201);
+  assert.equal((await http(2, "/v1/kv/b/short?ttl=1000", { method: "PUT" })).status, 201);
   await eventually("the key expires", async () => (await store.via(0).get("b/short")) === null);
 });
 
