@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { isLong } from "../budget.test-kit.ts";
 import { SeedRange } from "./seed-range.test-kit.ts";
 
-const range = await SeedRange.load(1, isLong ? 30 : 18);
+const range = await SeedRange.load(1, isLong ? 30 : 21);
 
 for (const [first, last] of range.portions(10)) {
   test(`seeds ${first} to ${last} satisfy every property and make progress`, () =>
