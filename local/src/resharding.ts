@@ -23,6 +23,7 @@ export interface ReshardingParts {
 /** Every method throws LaunchError if it fails or is interrupted. */
 export class Resharding {
   readonly #parts: ReshardingParts;
+  #declaredVersion = 0;
 
   constructor(parts: ReshardingParts) {
     this.#parts = parts;
@@ -40,7 +41,8 @@ export class Resharding {
     const isSharded = before.shards.length > 1;
     const prefixes = isSharded ? (before.pendingPrefixes ?? before.prefixes) : [""];
     const body = { shards, prefixes, balance: before.balance || !isSharded, retainMs: RETAIN_MS };
-    await this.#retry(() => client.admin.configureShards(body, { signal }));
+    const declared = await this.#retry(() => client.admin.configureShards(body, { signal }));
+    this.#declaredVersion = declared.version;
     if (before.shards.length === shards.length + 1) return;
     print(`Changing the number of shards from ${before.shards.length} to ${shards.length + 1}`);
   }
@@ -52,7 +54,9 @@ export class Resharding {
     let hintAtMs = performance.now() + STALL_MS;
     const check = async (): Promise<true | null> => {
       const status = await this.status();
-      const { shards } = status;
+      const { shards, version } = status;
+      // A node that is catching up may show the store as it was before it had shards.
+      if (version < this.#declaredVersion) return null;
       if (shards.length === count && shards.every(({ phase }) => phase === "active")) return true;
       const line = describeProgress(status) ?? shown;
       if (line === shown && performance.now() < hintAtMs) return null;
