@@ -65,7 +65,7 @@ class Subject {
     // V8 compiles in every process, which would use up a quota.
     await this.run({
       load: "grpc put",
-      seconds: (this.#context.sizes.firstSeconds * store.nodes.length) / 4,
+      seconds: (this.#context.sizes.firstSeconds * store.nodes.length) / 2,
     });
   }
 

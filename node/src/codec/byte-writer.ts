@@ -5,6 +5,8 @@
  */
 
 const encoder = new TextEncoder();
+/** Copying such a text is cheaper than a call of the encoder, which allocates a buffer. */
+const SHORT_ASCII = /^[ -~]{0,64}$/;
 const TWO_POW_32 = 0x1_0000_0000;
 
 const SLAB_BYTES = 65_536;
@@ -116,7 +118,10 @@ export class ByteWriter {
 
   /** UTF-8 after its length as u32. */
   text(value: string): this {
-    return this.bytes(encoder.encode(value));
+    if (!SHORT_ASCII.test(value)) return this.bytes(encoder.encode(value));
+    const at = this.u32(value.length).#reserve(value.length);
+    for (let i = 0; i < value.length; i += 1) this.#bytes[at + i] = value.charCodeAt(i);
+    return this;
   }
 
   /** The bytes written, without a copy; the writer must not be used afterwards. */

@@ -187,7 +187,7 @@ export class Host {
   }
 
   async #awaitRevision(revision: number): Promise<null> {
-    const deadline = new Deadline(this.#setup.runtime, REPORT_MS);
+    const deadline = new Deadline(this.#setup.runtime, REPORT_MS.leader);
     while (this.#revision <= revision && !deadline.hasPassed) await this.#applied.wait();
     return null;
   }

@@ -170,7 +170,7 @@ export class Shards implements Router, OtherShards {
   #publish(): void {
     const { own } = this.topology;
     try {
-      own.refresh();
+      if (this.setup.driver().status().state.appliedIndex > own.position.index) own.refresh();
     } catch (error) {
       // Storage has reported the damage, and the node is halting.
       tolerate(error);
@@ -181,7 +181,7 @@ export class Shards implements Router, OtherShards {
     const atMs = this.setup.runtime.monotonicMs();
     const last = this.#published;
     const isNews = last?.role !== role || (role === "leader" && last.stateIndex !== stateIndex);
-    if (!isNews && atMs - last.atMs < REPORT_MS) return;
+    if (!isNews && atMs - last.atMs < REPORT_MS[role === "leader" ? role : "other"]) return;
     this.#published = { role, stateIndex, atMs };
     this.topology.connect();
     const reaches = this.topology.shards.flatMap((one) => (one.leader === null ? [] : one.number));

@@ -15,6 +15,11 @@ import { newPeerCounters } from "./stats.ts";
 
 /** Both directions for 16 shards of nine members, and as many again for those that restart. */
 const CONNECTIONS_MAX = 576;
+/**
+ * A router notices a dead member by its missing reports. Pings only free the connections of dead
+ * routers, so they're this many times rarer than between the members of a shard.
+ */
+const PING_FACTOR = 8;
 /** Stands in for both node IDs, which are unique only within a shard. */
 const ANY_NODE = toNodeId(1);
 
@@ -23,6 +28,7 @@ export class ShardLinks implements ShardNetwork {
   readonly #connections = new Set<Connection>();
   readonly #counters = newPeerCounters();
   #accept: ChannelAcceptor | null = null;
+  #beats = 0;
 
   constructor(context: TransportContext) {
     this.#context = context;
@@ -58,6 +64,8 @@ export class ShardLinks implements ShardNetwork {
   }
 
   beat(nowMs: number): void {
+    this.#beats += 1;
+    if (this.#beats % PING_FACTOR !== 0) return;
     for (const connection of this.#connections) connection.beat(nowMs);
   }
 
@@ -103,7 +111,11 @@ export class ShardLinks implements ShardNetwork {
       certifiedName: secured.member,
       outgoing: addresses,
       incoming: addresses,
-      limits,
+      limits: {
+        ...limits,
+        pingMs: PING_FACTOR * limits.pingMs,
+        silenceMsMax: PING_FACTOR * limits.silenceMsMax,
+      },
       runtime,
       counters: this.#counters,
       handlers: {

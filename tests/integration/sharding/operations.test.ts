@@ -154,6 +154,20 @@ scenario("bad prefixes and moves are rejected", async () => {
   assert.partialDeepStrictEqual(await admin.shards(), { prefixes: [""], settled: true });
 });
 
+scenario("a write that reaches its shard after its deadline has no effect", async () => {
+  await store.move("late/", 1);
+  const owner = store.shard(1).nodes[0] ?? assert.fail();
+  owner.pause();
+  try {
+    const response = await http(0, "/v1/kv/late/k?timeout=50", { method: "PUT" });
+    assert.partialDeepStrictEqual(await response.json(), { code: "OUTCOME_UNKNOWN" });
+  } finally {
+    owner.resume();
+  }
+  await store.via(0).put("late/next", "");
+  assert.deepEqual(await listed(store.via(0), { prefix: "late/" }), ["late/next="]);
+});
+
 scenario(
   "without shard 0, the others restart, serve, and recognize a retry from before a move",
   async () => {

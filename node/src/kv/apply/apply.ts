@@ -8,7 +8,7 @@
 
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
 import { acceptsWrites, isSharded } from "../shard/fence.ts";
-import { keyInterval, LAST, toInterval } from "../shard/intervals.ts";
+import { keyInterval, LAST, toBound, toInterval } from "../shard/intervals.ts";
 import type { Interval } from "../shard/types.ts";
 import { allComparisons, allOperations, allPuts } from "../transaction-tree.ts";
 import type {
@@ -136,6 +136,7 @@ function intervalsOf(command: Command): readonly Interval[] {
   switch (command.type) {
     case "put":
     case "delete":
+      return [keyInterval(toBound(command.key))];
     case "batch":
       return keysRead(command).map((start) => toInterval({ start, end: null }));
     case "deleteRange":

@@ -2,7 +2,14 @@
  * Runs on the leader of shard 0. It starts one move at a time, notes its end, and removes drained
  * shards. Each decision is a compare-and-swap of the map, so a deposed leader's has no effect.
  */
-import { ALL_KEYS, covers, type Move, owns, type ShardMap } from "../../kv/index.ts";
+import {
+  ALL_KEYS,
+  covers,
+  type Move,
+  owns,
+  type ShardMap,
+  type ShardMember,
+} from "../../kv/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, tolerate } from "../tasks.ts";
@@ -37,6 +44,12 @@ export function isSettled(map: ShardMap): boolean {
 
 export function hasNewPrefixes({ prefixes, wantedPrefixes }: ShardMap): boolean {
   return JSON.stringify(prefixes) !== JSON.stringify(wantedPrefixes);
+}
+
+function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember[]): boolean {
+  const isSame = ({ name, peerAddress }: ShardMember, at: number): boolean =>
+    name === other[at]?.name && peerAddress === other[at].peerAddress;
+  return one.length === other.length && one.every(isSame);
 }
 
 export class Coordinator {
@@ -81,11 +94,13 @@ export class Coordinator {
   }
 
   #followMembers(map: ShardMap): Change {
-    const shards = map.shards.map((entry, number) => {
+    for (const [number, entry] of map.shards.entries()) {
       const shard = this.#topology.shards[number];
-      return shard?.leader && shard.report ? { ...entry, members: shard.report.members } : entry;
-    });
-    return JSON.stringify(shards) === JSON.stringify(map.shards) ? null : { shards };
+      const { members } = (shard?.leader && shard.report) || entry;
+      if (!areSameMembers(members, entry.members))
+        return { shards: map.shards.with(number, { ...entry, members }) };
+    }
+    return null;
   }
 
   /** A canceled move ends without its target, which may be the reason. */

@@ -1,7 +1,8 @@
 /**
  * The calls that a shard serves, and their wire format. All calls of one turn share a frame.
  *
- *   request frame   for each call: ID u64, method u8, deadline in ms and minimum index u64, request
+ *   request frame   for each call: ID u64, method u8, deadline in ms u64, the same as a time of
+ *                   the member's clock u64, minimum index u64, request
  *   response frame  for each call: ID u64, method u8, then 1 and the response, or 0 and a failure;
  *                   then the ID 0 and a trailer
  *
@@ -91,6 +92,8 @@ export interface Trailer {
   /** Its `state` is null if the connection has carried that state before. */
   readonly position: ShardPosition;
   readonly report: Report | null;
+  /** The member's monotonic clock. */
+  readonly clockMs: number;
 }
 
 /** Neighboring partitions of one shard. */
@@ -194,13 +197,23 @@ const result: Format<CommandResult> = {
   },
   read: (reader) => fromNumbers([reader.u64(), reader.u64(), reader.u64(), reader.u64()]),
 };
-const identity = struct<ClientIdentity>({ issuer: text, subject: text });
+/** Every routed write has this format, so it isn't built with `struct`, which is slower. */
+const proposal: Format<RequestOf<"propose">> = {
+  write: (to, { command, writer }) => {
+    commandFormat.write(to, command);
+    return writer === null ? to.u8(0) : to.u8(1).text(writer.issuer).text(writer.subject);
+  },
+  read: (from) => ({
+    command: commandFormat.read(from),
+    writer: flag.read(from) ? { issuer: from.text(), subject: from.text() } : null,
+  }),
+};
 const grouping = struct<KeyGrouping>({ delimiter: bytes, prefixBytes: u64 });
 
 export const FORMATS: {
   readonly [M in Method]: readonly [Format<RequestOf<M>>, Format<ResponseOf<M>>];
 } = {
-  propose: [struct({ command: commandFormat, writer: or(identity, null) }), result],
+  propose: [proposal, result],
   readBarrier: [nothing, nothing],
   boundAge: [struct({ maxAgeMs: or(u64, null) }), or(u64, null)],
   get: [bytes, struct({ record: or(record, undefined), revision: u64 })],
@@ -297,8 +310,8 @@ export function isChange(method: Method): boolean {
 
 /** A frame is sent as soon as it has this size. */
 export const FRAME_BYTES: number = 256 * 1024;
-/** A member reports this often, and whenever its role or its shard's state changes. */
-export const REPORT_MS = 500;
+/** A member reports this often, and whenever its role changes, or the state that it leads. */
+export const REPORT_MS = { leader: 500, other: 1000 } as const;
 
 export interface Failure {
   /** From the protocol's error table, or `RETRY`. */
@@ -334,4 +347,5 @@ export const trailerFormat: Format<Trailer> = struct({
     state: or(shardStateFormat, null),
   }),
   report: or(report, null),
+  clockMs: u64,
 });

@@ -70,6 +70,8 @@ export class Link {
   #state: ShardPosition["state"] = null;
   #frame: ByteWriter | null = null;
   #lastId = 0;
+  /** The member's clock minus this node's, at least (see `LeaderClock`). */
+  #aheadMs = 0;
   /** Counted in ticks, so that a pause of this process doesn't look like the member's silence. */
   #silentMs = 0;
   #reconnectMs = RECONNECT_MS;
@@ -91,20 +93,22 @@ export class Link {
   ): Promise<ResponseOf<M>> {
     const { runtime } = this.#setup;
     if (this.#frame === null) runtime.defer(this.#flush);
-    this.#frame ??= new ByteWriter(1024, "pooled");
+    this.#frame ??= new ByteWriter(method === "propose" ? 4096 : 1024, "pooled");
     const frame = this.#frame;
     const start = frame.length;
+    const dueMs = runtime.monotonicMs() + deadlineMs;
+    const expiresAtMs = Math.max(0, Math.floor(dueMs + this.#aheadMs));
     this.#lastId += 1;
     try {
       methodFormat.write(frame.u64(this.#lastId), method);
-      FORMATS[method][0].write(frame.u64(deadlineMs).u64(minIndex), request);
+      FORMATS[method][0].write(frame.u64(deadlineMs).u64(expiresAtMs).u64(minIndex), request);
     } catch (error) {
       // The other calls of the frame must stay intact.
       this.#frame = new ByteWriter().raw(frame.finish().subarray(0, start));
       throw error;
     }
     if (frame.length >= FRAME_BYTES) this.#flush();
-    const endsAtMs = runtime.monotonicMs() + deadlineMs + DEADLINE_GRACE_MS;
+    const endsAtMs = dueMs + DEADLINE_GRACE_MS;
     return new Promise((resolve, reject) =>
       this.#pending.set(this.#lastId, { method, endsAtMs, resolve, reject }),
     );
@@ -112,11 +116,13 @@ export class Link {
 
   tick(): void {
     this.#silentMs += TICK_MS;
-    const nowMs = this.#setup.runtime.monotonicMs();
-    this.#abandon("it didn't respond in time", ({ endsAtMs }) => endsAtMs <= nowMs);
+    if (this.#pending.size > 0) {
+      const nowMs = this.#setup.runtime.monotonicMs();
+      this.#abandon("it didn't respond in time", ({ endsAtMs }) => endsAtMs <= nowMs);
+    }
     if (this.#channel === null) {
       if (!this.#isDialing && this.#silentMs >= this.#reconnectMs) void this.#connect();
-    } else if (this.#silentMs > 2 * REPORT_MS + 2 * this.#setup.electionTimeoutMs) {
+    } else if (this.#silentMs > REPORT_MS.other + 2 * this.#setup.electionTimeoutMs) {
       this.problem = `silent for ${this.#silentMs} ms`;
       this.#channel.close(this.problem);
     }
@@ -178,8 +184,9 @@ export class Link {
         reader.u8() === 1 ? format.read(reader) : new CallError(failureFormat.read(reader)),
       ]);
     }
-    const { position, report } = trailerFormat.read(reader);
+    const { position, report, clockMs } = trailerFormat.read(reader);
     reader.end();
+    this.#aheadMs = clockMs - this.#setup.runtime.monotonicMs();
     this.#silentMs = 0;
     this.#state = position.state ?? this.#state;
     this.index = position.index;

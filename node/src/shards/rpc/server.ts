@@ -21,6 +21,8 @@ import {
 /** With more unsent bytes, for one router or for all, reads are rejected. */
 const BACKLOG_BYTES_MAX = { session: 4 * 1024 * 1024, server: 16 * 1024 * 1024 };
 
+const EXPIRED = { code: RETRY, message: "the request reached it after its deadline" };
+
 interface Session {
   readonly channel: Channel;
   /** The next frame, without its trailer. */
@@ -81,13 +83,18 @@ export class ShardServer {
 
   #receive(session: Session, frame: Uint8Array): void {
     const reader = new ByteReader(frame);
+    const nowMs = this.#setup.runtime.monotonicMs();
     while (reader.remaining > 0) {
       const id = reader.u64();
       const method = methodFormat.read(reader);
       const deadlineMs = reader.u64();
+      const expiresAtMs = reader.u64();
       const minIndex = reader.u64();
       const request = FORMATS[method][0].read(reader);
-      void this.#serve(session, { id, method, deadlineMs, minIndex, request });
+      // A write can wait in a buffer for any time, and must not begin after its deadline.
+      if (isChange(method) && expiresAtMs < nowMs)
+        failureFormat.write(this.#begin(session, { id, method }).u8(0), EXPIRED);
+      else void this.#serve(session, { id, method, deadlineMs, minIndex, request });
     }
   }
 
@@ -149,12 +156,14 @@ export class ShardServer {
       this.close("this node can't read its state");
       return;
     }
+    const clockMs = Math.floor(this.#setup.runtime.monotonicMs());
     for (const session of sessions) {
       const frame = (session.frame ?? new ByteWriter(512, "pooled")).u64(0);
       const isKnown = session.sentStateIndex === position.stateIndex;
       trailerFormat.write(frame, {
         position: isKnown ? { ...position, state: null } : position,
         report,
+        clockMs,
       });
       session.frame = null;
       session.sentStateIndex = position.stateIndex;
