@@ -72,7 +72,7 @@ export async function runLoad(
 }
 
 /** A load, and the ratios to etcd's rate that it must and should reach. */
-interface Row extends Omit<Load, "keys"> {
+export interface Row extends Omit<Load, "keys"> {
   readonly title: string;
   readonly goal: readonly [floor: number, target: number];
 }
@@ -81,7 +81,7 @@ type Measured = Row & Both<Result>;
 
 const small = { inFlight: 256, valueBytes: 256 };
 const object = { inFlight: 1, valueBytes: 2048 };
-const clientRows: readonly Row[] = [
+export const clientRows: readonly Row[] = [
   { ...small, title: "Puts", load: "grpc put", goal: [1.5, 2] },
   { ...small, title: "Linearizable gets", load: "grpc get", goal: [1.8, 2.5] },
   {
@@ -104,7 +104,7 @@ const apiServerRow: Row = {
   load: "kubernetes create",
   goal: [0.9, 1.1],
 };
-const KEYS = 10_000;
+export const KEYS = 10_000;
 
 function rateOf({ perSecond }: Result): number {
   return perSecond;
