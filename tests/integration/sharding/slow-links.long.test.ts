@@ -1,5 +1,6 @@
-/** Moves between shards that are far apart. */
+/** Moves and backups of shards that are far apart. */
 import assert from "node:assert/strict";
+import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 import { FaultNetwork } from "../linearizability/fault-network.test-kit.ts";
@@ -19,4 +20,10 @@ test("a move finishes even if its switch takes longer than the first freeze", ()
     network.set("s1-node-1", "node-1", { type: "delayed", delayMs: 200 });
     await store.move("a/", 1);
     assert.equal((await store.via(1).get("a/k"))?.text(), "value");
+  }));
+
+test("a backup succeeds even if it takes longer than the first pause", () =>
+  store.check(async () => {
+    network.set("s1-node-1", "node-1", { type: "delayed", delayMs: 300 });
+    await buffer((await store.via(1).snapshot({ timeoutMs: 20_000 })).body);
   }));

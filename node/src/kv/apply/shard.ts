@@ -97,10 +97,13 @@ function change(
   }
 }
 
-/** A backup needs the same shards, and the same owners, in all of its snapshots. */
+/**
+ * A backup needs the same shards, and the same owners, in all of its snapshots. And a restore
+ * purges only the copies that had begun before the pause.
+ */
 function waitsForResume({ map }: ShardState, step: ShardStep): boolean {
   if (step.type === "configure") return step.map.shards.length !== map.shards.length;
-  return step.type === "pause" || step.type === "release" || step.type === "adopt";
+  return ["pause", "begin", "release", "adopt"].includes(step.type);
 }
 
 function advance({ view, sink }: Context, revision: number): void {

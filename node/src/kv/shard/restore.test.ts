@@ -82,3 +82,7 @@ test("neither a write nor the end of a lease changes a paused shard's keys", () 
   shard.step({ type: "endGuest", lease: 1n, grantedAt });
   assert.equal(shard.machine.summary.keys, 0);
 });
+
+test("no copy begins during a pause, because the backup's header wouldn't list it", () => {
+  assert.equal(after(1, [{ type: "pause" }]).step({ type: "begin", move }).type, "failed");
+});

@@ -79,3 +79,18 @@ test("a member repeats a lost chunk, limits its snapshots, and closes abandoned 
   await assert.rejects(snapshots.read({ pause: 1, sequence: 0 }), /no longer open/);
   assert.equal(world.closed, OPEN_SNAPSHOTS_MAX - 1);
 });
+
+test("slow shards get longer pauses until a backup succeeds, but not for good", async () => {
+  const { world, backups } = makeStore();
+  world.beforeOpen = async () => {
+    if (world.opened % 2 === 0) return;
+    await backups.endOverduePause();
+    world.nowMs += 1500;
+    await backups.endOverduePause();
+  };
+  for (const opened of [6, 12]) {
+    await backups.open(30_000);
+    assert.equal(world.opened, opened);
+    world.nowMs += 3_600_000;
+  }
+});

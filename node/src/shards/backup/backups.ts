@@ -13,6 +13,11 @@ import type { ShardClient } from "../rpc/shard-client.ts";
 import { codeOf, type Deadline, sleep, TICK_MS, tolerate } from "../tasks.ts";
 import { RemoteSnapshot } from "./remote-snapshot.ts";
 
+/** After an overdue pause, the next may last twice as long, so that slow shards get a backup. */
+const PAUSE_DOUBLINGS_MAX = 3;
+/** The limit returns to its first value after this long without an overdue pause. */
+const DOUBLED_MS = 60_000;
+
 /** The open snapshots of all shards. The caller must close each part. */
 export interface StoreSnapshot {
   /** The ID and the log position are those of shard 0. */
@@ -38,6 +43,8 @@ export class Backups {
   readonly #topology: Topology;
   /** This shard's present pause, and when this node first saw it. */
   #paused = { revision: 0, seenMs: 0 };
+  /** The recent pauses that this node has ended, and when it ended the last. */
+  #overdue = { count: 0, atMs: 0 };
 
   constructor(setup: ShardsSetup, topology: Topology) {
     this.#setup = setup;
@@ -85,8 +92,12 @@ export class Backups {
     const nowMs = this.#setup.runtime.monotonicMs();
     const revision = stateOf(own).pausedAt;
     if (revision !== this.#paused.revision) this.#paused = { revision, seenMs: nowMs };
-    if (revision === 0 || nowMs - this.#paused.seenMs <= freezeMsOf(this.#setup)) return false;
-    return await resume(own, revision);
+    const { seenMs } = this.#paused;
+    const count = seenMs - this.#overdue.atMs < DOUBLED_MS ? this.#overdue.count : 0;
+    const limitMs = freezeMsOf(this.#setup) * 2 ** Math.min(count, PAUSE_DOUBLINGS_MAX);
+    if (revision === 0 || nowMs - seenMs <= limitMs || !(await resume(own, revision))) return false;
+    this.#overdue = { count: count + 1, atMs: nowMs };
+    return true;
   }
 
   async #attempt(deadline: Deadline): Promise<StoreSnapshot> {
