@@ -30,6 +30,8 @@ export interface ShardingSpec {
   readonly retainMs: number;
 }
 
+export const CANCELED_BY_ADMIN = "an administrator canceled it";
+
 function invalid(detail: string): ReplicaError {
   return new ReplicaError("SHARDING_INVALID", detail);
 }
@@ -153,7 +155,7 @@ export class ShardAdmin {
   async cancel(deadlineMs: number): Promise<void> {
     await updateMap(this.#topology, this.#topology.deadline(deadlineMs), ({ goal, move }) => {
       if (goal === null && move === null) throw conflict("no move is running");
-      return { goal: null, cancelReason: move === null ? "" : "an administrator canceled it" };
+      return { goal: null, cancelReason: move === null ? "" : CANCELED_BY_ADMIN };
     });
   }
 

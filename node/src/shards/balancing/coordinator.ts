@@ -5,11 +5,13 @@
 import {
   ALL_KEYS,
   covers,
+  encloses,
   type Move,
   owns,
   type ShardMap,
   type ShardMember,
 } from "../../kv/index.ts";
+import { CANCELED_BY_ADMIN } from "../admin.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, tolerate } from "../tasks.ts";
@@ -50,6 +52,12 @@ function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember
   const isSame = ({ name, peerAddress }: ShardMember, at: number): boolean =>
     name === other[at]?.name && peerAddress === other[at].peerAddress;
   return one.length === other.length && one.every(isSame);
+}
+
+/** The request, unless it's the one of this canceled move. An administrator removes that first. */
+function laterGoal({ goal, cancelReason }: ShardMap, move: Move): ShardMap["goal"] {
+  const isSame = goal?.to === move.to && encloses(goal, move);
+  return isSame && cancelReason !== CANCELED_BY_ADMIN ? null : goal;
 }
 
 export class Coordinator {
@@ -114,7 +122,7 @@ export class Coordinator {
     this.#movedAtMs = this.#setup.runtime.monotonicMs();
     if (decided.until !== null) return { ...ended, last: { move, cancelReason: "" } };
     const last = { move, cancelReason: map.cancelReason };
-    if (move.reason === "manual") return { ...ended, last, goal: null };
+    if (move.reason === "manual") return { ...ended, last, goal: laterGoal(map, move) };
     this.#pausedUntilMs = this.#movedAtMs + BACKOFF_MS;
     return { ...ended, last };
   }

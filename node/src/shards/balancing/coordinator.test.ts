@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
+import { type Move, prefixInterval, type ShardMap, type ShardStep } from "../../kv/index.ts";
+import { CANCELED_BY_ADMIN } from "../admin.ts";
+import type { ShardsSetup } from "../ports.ts";
+import type { Topology } from "../routing/topology.ts";
+import { Coordinator } from "./coordinator.ts";
+
+const GOAL = { ...prefixInterval("m/"), to: 1 };
+const size = { keys: 0, bytes: 0 };
+const move: Move = { ...GOAL, id: 2, from: 0, reason: "manual", size, startedAtMs: 0 };
+
+/** The request that remains when the canceled move has ended. */
+async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<ShardMap["goal"]> {
+  const shard = new ShardMachine(0);
+  const map = { ...shard.state.map, version: 2, move, goal, cancelReason };
+  shard.step({ type: "configure", shard: 0, map });
+  shard.step({ type: "cancel", move: move.id });
+  const home = { position: shard, step: async (step: ShardStep) => shard.step(step) };
+  const setup = { runtime: { monotonicMs: () => 0 }, log: { info: () => undefined } };
+  const topology = { map, home, shards: [home] } as unknown as Topology;
+  assert.ok(await new Coordinator(setup as unknown as ShardsSetup, topology).step());
+  return shard.state.map.goal;
+}
+
+test("the end of a canceled move drops its own request, but no later one", async () => {
+  const other = { ...prefixInterval("x/"), to: 1 };
+  assert.equal(await goalAfter("the disk is full", GOAL), null);
+  assert.deepEqual(await goalAfter("the disk is full", other), other);
+  assert.deepEqual(await goalAfter(CANCELED_BY_ADMIN, GOAL), GOAL);
+});
