@@ -154,6 +154,7 @@ export {
   LAST,
   overlaps,
   prefixInterval,
+  subtract,
   toBound,
   toInterval,
 } from "./shard/intervals.ts";

@@ -8,6 +8,7 @@ import {
   findCut,
   hasKey,
   prefixInterval,
+  type ShardEntry,
   type Tenure,
 } from "../../kv/index.ts";
 import { subtract } from "../../kv/shard/intervals.ts";
@@ -16,6 +17,7 @@ import {
   drain,
   fill,
   findHotspots,
+  gatherRemoved,
   MOVE_BYTES_MAX,
   type Proposal,
   rebalance,
@@ -31,6 +33,7 @@ class World {
   readonly owned: (readonly Tenure[])[];
   readonly partitions: readonly { key: string; bytes: number; perSecond: number }[];
   draining = -1;
+  filling: number[] = [];
   freeBytes = 2 ** 40;
 
   constructor(shards: number, partitions: readonly (readonly [mebibytes: number, load: number])[]) {
@@ -57,14 +60,11 @@ class World {
   }
 
   get facts(): BalanceFacts {
-    const shards = this.owned.map(
-      (_, at) =>
-        ({
-          clusterId: "",
-          members: [],
-          phase: at === this.draining ? "draining" : "active",
-        }) as const,
-    );
+    const phaseOf = (at: number): ShardEntry["phase"] => {
+      if (at === this.draining) return "draining";
+      return this.filling.includes(at) ? "filling" : "active";
+    };
+    const shards = this.owned.map((_, at) => ({ clusterId: "", members: [], phase: phaseOf(at) }));
     const map = { shards, prefixes: [""], wantedPrefixes: [""], goal: null };
     return { map, surveys: shards.map((_, at) => this.survey(at)), nowMs: 1 };
   }
@@ -88,8 +88,11 @@ class World {
   }
 
   fillAll(): void {
-    for (let shard = this.owned.length - 1; shard > 0; shard -= 1)
+    this.filling = this.owned.flatMap(({ length }, at) => (length === 0 ? at : []));
+    for (const shard of this.filling.toReversed()) {
       this.settle((facts) => fill(facts, this.survey(shard)));
+      this.filling.pop();
+    }
   }
 }
 
@@ -168,4 +171,38 @@ test("a census of many partitions has few chunks, and singles out a large partit
   assert.ok(chunks.length < 1100 && covers(chunks, ALL_KEYS));
   assert.equal(sizeIn({ chunks }, ALL_KEYS).keys, 18_001);
   assert.equal(chunks.find(({ onlyIn }) => onlyIn === "109000/")?.bytes, 50 * MIB);
+});
+
+test("doubling the shards of an empty store leaves none without a range", () => {
+  const world = new World(2, []);
+  world.fillAll();
+  world.owned.push([], []);
+  world.fillAll();
+  assert.deepEqual(
+    world.owned.map((owned) => owned[0]?.start),
+    ["", "h", "n", "u"],
+  );
+});
+
+test("removing a prefix doesn't gather the partitions of a prefix within it", () => {
+  const leftAfter = (prefixes: readonly string[], wantedPrefixes: readonly string[]) => {
+    const world = new World(2, []);
+    world.fillAll();
+    world.settle((one) => gatherRemoved({ ...one, map: { ...one.map, prefixes, wantedPrefixes } }));
+    return world.owned[1]?.map(({ start, end }) => `${start} ${end}`);
+  };
+  assert.deepEqual(leftAfter(["", "p/"], ["p/"]), ["p/ p0"]);
+  assert.deepEqual(leftAfter([""], ["p/"]), ["p/ p0"]);
+  assert.deepEqual(leftAfter([""], ["p/q/"]), []);
+  assert.deepEqual(leftAfter(["", "p/"], [""]), ["n p/", "p0 {"]);
+});
+
+test("finding that no move is allowed doesn't stall the leader of shard 0", () => {
+  const world = new World(8, [...uniform(3000, 4, 1), ...uniform(5000, 1, 10)]);
+  for (const shard of world.owned.keys())
+    world.owned[shard] = [{ start: `${100 + shard}`, end: `${101 + shard}`, ...SETTLED }];
+  const { facts } = world;
+  const before = process.threadCpuUsage();
+  assert.equal(rebalance(facts), null);
+  assert.ok(process.threadCpuUsage(before).user < 1_000_000);
 });

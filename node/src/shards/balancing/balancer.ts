@@ -10,13 +10,14 @@ import {
   clip,
   covers,
   findCut,
+  hull,
   type Interval,
   type Move,
-  overlaps,
   type Partition,
   partitionOf,
   prefixInterval,
   type ShardMap,
+  subtract,
 } from "../../kv/index.ts";
 import { loadIn, type Survey, sizeIn } from "./survey.ts";
 
@@ -127,10 +128,14 @@ export function drain(facts: BalanceFacts): Proposal | null {
 export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
   const isShort = measure("bytes", target) < FILLED * meanOf(facts, "bytes");
   for (const source of isShort ? ranked(facts, "bytes").toReversed() : []) {
-    const range = chooseRange(facts, { metric: "bytes", source, target, isFill: true });
+    const offer = offerOf(facts, { metric: "bytes", source, isFill: true });
+    const range = chooseRange(facts, offer, target);
     if (range !== null) return propose(source, range, { to: target.shard, reason: "fill" });
   }
-  return target.owned.length === 0 ? presplit(facts, target) : null;
+  // The new shards' parts of the alphabet can be all that an older shard had.
+  const older = facts.surveys.filter(({ shard }) => facts.map.shards[shard]?.phase === "active");
+  const empty = [target, ...older].find(({ owned }) => owned.length === 0);
+  return empty === undefined ? null : presplit(facts, empty);
 }
 
 /** Without data to go by, a new shard gets its share of the names from a to z. */
@@ -155,8 +160,9 @@ export function rebalance(facts: BalanceFacts): Proposal | null {
     const shards = ranked(facts, metric);
     const limit = limitOf(facts, metric);
     for (const source of shards.filter((one) => measure(metric, one) > limit).reverse()) {
+      const offer = offerOf(facts, { metric, source, isFill: false });
       for (const target of shards) {
-        const range = chooseRange(facts, { metric, source, target, isFill: false });
+        const range = chooseRange(facts, offer, target);
         if (range !== null) return propose(source, range, { to: target.shard, reason: metric });
       }
     }
@@ -164,22 +170,40 @@ export function rebalance(facts: BalanceFacts): Proposal | null {
   return null;
 }
 
-interface Pair {
-  readonly metric: Metric;
-  readonly source: Survey;
-  readonly target: Survey;
-  readonly isFill: boolean;
-}
-
 interface Run extends Interval {
   readonly weight: number;
 }
 
+/** What a source could give to any target. */
+interface Offer {
+  readonly metric: Metric;
+  readonly source: Survey;
+  readonly isFill: boolean;
+  /** Any neighbors within one group can move together. */
+  readonly groups: readonly (readonly Run[])[];
+}
+
+function offerOf({ map, nowMs }: BalanceFacts, terms: Omit<Offer, "groups">): Offer {
+  const { metric, source, isFill } = terms;
+  const free = source.owned.filter(({ restsUntilMs }) => isFill || restsUntilMs <= nowMs);
+  const items =
+    metric === "bytes"
+      ? source.chunks.map(({ start, end, bytes }) => ({ start, end, weight: bytes }))
+      : source.load.map(({ start, end, perSecond }) => ({ start, end, weight: perSecond }));
+  const canMove = (run: Interval): boolean =>
+    covers(free, run) && findCut(map.prefixes, run) === null;
+  const groups: Run[][] = [];
+  for (const [at, item] of items.entries()) {
+    const last = groups.at(-1)?.at(-1);
+    if (last && last === items[at - 1] && canMove(hull(last, item))) groups.at(-1)?.push(item);
+    else if (canMove(item)) groups.push([item]);
+  }
+  return { ...terms, groups };
+}
+
 /** The neighboring partitions that bring the source and the target closest to the mean. */
-function chooseRange(
-  facts: BalanceFacts,
-  { metric, source, target, isFill }: Pair,
-): Interval | null {
+function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interval | null {
+  const { metric, source, isFill, groups } = offer;
   const [high, low, mean] = [
     measure(metric, source),
     measure(metric, target),
@@ -189,13 +213,6 @@ function chooseRange(
   if (wanted <= 0 || target.owned.length >= RANGES_MAX) return null;
   const other = metric === "bytes" ? "requests" : "bytes";
   const headroom = Math.max(0, limitOf(facts, other) - measure(other, target));
-  const free = source.owned.filter(({ restsUntilMs }) => isFill || restsUntilMs <= facts.nowMs);
-  const items =
-    metric === "bytes"
-      ? source.chunks.map((one) => ({ ...one, weight: one.bytes }))
-      : source.load.map((one) => ({ ...one, weight: one.perSecond }));
-  const canMove = (run: Interval): boolean =>
-    covers(free, run) && findCut(facts.map.prefixes, run) === null;
   const isAllowed = (run: Run): boolean => {
     const bytes = measure("bytes", source, run);
     if (!hasSpaceFor(target, bytes)) return false;
@@ -203,7 +220,9 @@ function chooseRange(
   };
   // Among equal runs, the last one comes first: it tends to leave the source's range in one piece.
   const error = ({ weight }: Run): number => Math.round((20 * Math.abs(weight - wanted)) / wanted);
-  const runs = [wanted, wanted / 4].flatMap((weight) => runsOf(items, weight, canMove));
+  const runs = [wanted, wanted / 4].flatMap((weight) =>
+    groups.flatMap((one) => runsOf(one, weight)),
+  );
   const useful = runs.filter(({ weight }) => weight > wanted / 20 && weight <= 0.75 * (high - low));
   return (
     useful
@@ -214,11 +233,7 @@ function chooseRange(
 }
 
 /** For each item, the longest run that ends with it and stays within `weightMax`, or it alone. */
-function runsOf(
-  items: readonly Run[],
-  weightMax: number,
-  canMove: (run: Interval) => boolean,
-): readonly Run[] {
+function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   const runs: Run[] = [];
   const window: Run[] = [];
   let weight = 0;
@@ -227,7 +242,7 @@ function runsOf(
     weight += item.weight;
     for (let [head] = window; head !== undefined; [head] = window) {
       const run = { start: head.start, end: item.end, weight };
-      if ((weight <= weightMax || head === item) && canMove(run)) {
+      if (weight <= weightMax || head === item) {
         runs.push(run);
         break;
       }
@@ -265,13 +280,18 @@ export function findHotspots(facts: BalanceFacts): readonly Hotspot[] {
   });
 }
 
-/** The next move that gathers the partitions of a removed prefix on shard 0. */
+/** The next move that gathers on shard 0 the partitions that end with a removed prefix. */
 export function gatherRemoved({ map, surveys }: BalanceFacts): Proposal | null {
-  const removed = map.prefixes
-    .filter((one) => !map.wantedPrefixes.includes(one))
-    .map(prefixInterval);
-  const spread = removed.find((interval) =>
-    surveys.some(({ shard, owned }) => shard > 0 && owned.some((one) => overlaps(one, interval))),
-  );
-  return spread === undefined ? null : gather(surveys, spread, { to: 0, reason: "gather" });
+  const { prefixes, wantedPrefixes } = map;
+  for (const removed of prefixes.filter((one) => !wantedPrefixes.includes(one))) {
+    const staying = wantedPrefixes
+      .filter((one) => one.startsWith(removed))
+      .map(prefixInterval)
+      .filter((one) => findCut(prefixes, one) === null);
+    for (const part of staying.reduce<readonly Interval[]>(subtract, [prefixInterval(removed)])) {
+      const move = gather(surveys, part, { to: 0, reason: "gather" });
+      if (move !== null) return move;
+    }
+  }
+  return null;
 }

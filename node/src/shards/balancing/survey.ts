@@ -1,10 +1,8 @@
 /** Collects the sizes and the load of a shard from its members. */
 import {
   byStart,
-  encloses,
   type Interval,
   keyInterval,
-  overlaps,
   owns,
   partitionOf,
   type Size,
@@ -67,18 +65,48 @@ export async function survey(topology: Topology, shard: ShardClient): Promise<Su
   };
 }
 
+/** The balancer measures thousands of ranges for each pair of shards, on the event loop. */
+const runningTotals = new WeakMap<Survey["chunks"], readonly (Interval & Size)[]>();
+
+/** Where each chunk has its keys, with the size of all chunks up to and including it. */
+function totalsOf(chunks: Survey["chunks"]): readonly (Interval & Size)[] {
+  let [keys, bytes] = [0, 0];
+  const totals =
+    runningTotals.get(chunks) ??
+    chunks.map((chunk) => {
+      const { start, end } = chunk.onlyIn === null ? chunk : keyInterval(chunk.onlyIn);
+      keys += chunk.keys;
+      bytes += chunk.bytes;
+      return { start, end, keys, bytes };
+    });
+  runningTotals.set(chunks, totals);
+  return totals;
+}
+
+/** A binary search for the number of leading items that pass a test. */
+function countLeading<T>(sorted: readonly T[], passes: (item: T) => boolean): number {
+  let low = 0;
+  for (let high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const item = sorted[middle];
+    if (item !== undefined && passes(item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 /** An upper bound on what a shard has in an interval. */
 export function sizeIn({ chunks }: Pick<Survey, "chunks">, interval: Interval): Size {
-  const inside = chunks.filter((chunk) =>
-    overlaps(chunk.onlyIn === null ? chunk : keyInterval(chunk.onlyIn), interval),
-  );
-  return {
-    keys: inside.reduce((sum, { keys }) => sum + keys, 0),
-    bytes: inside.reduce((sum, { bytes }) => sum + bytes, 0),
-  };
+  const totals = totalsOf(chunks);
+  const sizeOf = (count: number): Size => totals[count - 1] ?? { keys: 0, bytes: 0 };
+  const before = sizeOf(countLeading(totals, ({ end }) => end <= interval.start));
+  const through = sizeOf(countLeading(totals, ({ start }) => start < interval.end));
+  return { keys: through.keys - before.keys, bytes: through.bytes - before.bytes };
 }
 
 /** Requests per second. */
 export function loadIn({ load }: Pick<Survey, "load">, interval: Interval): number {
-  return load.reduce((sum, one) => sum + (encloses(interval, one) ? one.perSecond : 0), 0);
+  const from = countLeading(load, ({ start }) => start < interval.start);
+  const to = countLeading(load, ({ end }) => end <= interval.end);
+  return load.slice(from, to).reduce((sum, { perSecond }) => sum + perSecond, 0);
 }
