@@ -103,3 +103,17 @@ test("a write that one quota rejects doesn't count in another", async () => {
   await assert.rejects(hold(lone("a/1", "")), exceeded(/"a\/" has 0 of 0 keys/));
   await hold(lone("b", ""));
 });
+
+test("a batch whose keys alternate between shards needs one read on each", async () => {
+  const { quotas } = quotasOver({}, [{ keys: 100, bytes: 0 }]);
+  quotas.follow([{ prefix: "", keys: 100 }]);
+  let reads = 0;
+  const getMany = async (keys: readonly Uint8Array[]) => {
+    reads += 1;
+    const end = keys.findIndex((key) => key[0] !== keys[0]?.[0]);
+    return { records: keys.slice(0, end < 0 ? undefined : end).map((value) => ({ value })) };
+  };
+  const operations = Array.from({ length: 100 }, (_, at) => put(`${at % 2}/${at}`, ""));
+  await quotas.hold({ getMany } as unknown as ReplicaPort, { type: "batch", operations });
+  assert.equal(reads, 2);
+});

@@ -166,7 +166,8 @@ export class Quotas {
   /** What the operations add to the state as it is. */
   async #growthOf(reader: Reader, operations: readonly Operation[]): Promise<Amount> {
     let growth = sum(operations.map(storedBy));
-    let rest = operations.map(({ key }) => key);
+    // In key order, because a read ends at the first key of another shard.
+    let rest = operations.map(({ key }) => key).sort(Buffer.compare);
     while (rest.length > 0) {
       const { records } = await reader.getMany(rest);
       for (const [at, record] of records.entries()) {
