@@ -34,12 +34,12 @@ export class Resharding {
     return this.#retry(() => client.admin.shards({ signal }));
   }
 
-  /** Keeps the prefixes and the balancing of a sharded store. @param shards all but shard 0 */
+  /** Keeps any prefixes, and the balancing of a sharded store. @param shards all but shard 0 */
   async declare(shards: readonly ShardAddress[]): Promise<void> {
     const { client, print, signal } = this.#parts;
     const before = await this.status();
     const isSharded = before.shards.length > 1;
-    const prefixes = isSharded ? (before.pendingPrefixes ?? before.prefixes) : [""];
+    const prefixes = [before.pendingPrefixes, before.prefixes].find((one) => one?.length) ?? [""];
     const body = { shards, prefixes, balance: before.balance || !isSharded, retainMs: RETAIN_MS };
     const declared = await this.#retry(() => client.admin.configureShards(body, { signal }));
     this.#declaredVersion = declared.version;

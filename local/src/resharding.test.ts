@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { KVStoreClient } from "@kvcluster/client";
+import type { ShardingRequest } from "@kvcluster/protocol";
+import { Resharding } from "./resharding.ts";
+
+function statusOf(version: number, ...phases: readonly string[]) {
+  const shards = phases.map((phase, number) => ({ number, phase, available: true }));
+  return { version, shards, prefixes: ["users/"], ranges: [], move: null };
+}
+
+/** Each request takes the next of `responses`. */
+function withResponses(responses: object[]) {
+  const declared: ShardingRequest[] = [];
+  const shards = async () => responses.shift() ?? assert.fail("one request too many");
+  const configureShards = (body: ShardingRequest) => {
+    declared.push(body);
+    return shards();
+  };
+  const client = { admin: { shards, configureShards } } as unknown as KVStoreClient;
+  const { signal } = new AbortController();
+  return { declared, resharding: new Resharding({ client, print: () => undefined, signal }) };
+}
+
+const SHARDED = statusOf(5, "active", "active");
+const DRAINING = statusOf(6, "active", "draining");
+const ADDRESS = { clusterId: "1".repeat(32), members: [] };
+
+test("a map from before the store had shards doesn't end a drain", async () => {
+  const responses = [SHARDED, DRAINING, statusOf(0, "active"), statusOf(9, "active")];
+  const { resharding } = withResponses(responses);
+  await resharding.declare([]);
+  await resharding.finish(1);
+  assert.deepEqual(responses, []);
+});
+
+test("the prefixes stay if the store was about to remove all of them", async () => {
+  const { resharding, declared } = withResponses([{ ...DRAINING, pendingPrefixes: [] }, SHARDED]);
+  await resharding.declare([ADDRESS]);
+  assert.deepEqual(declared[0]?.prefixes, ["users/"]);
+});
+
+test("the prefixes survive a time with one shard", async () => {
+  const single = { ...statusOf(9, "active"), balance: true };
+  const { resharding, declared } = withResponses([single, SHARDED]);
+  await resharding.declare([ADDRESS]);
+  assert.deepEqual(declared[0]?.prefixes, ["users/"]);
+});
