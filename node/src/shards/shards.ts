@@ -57,9 +57,13 @@ export class Shards implements Router, OtherShards {
     this.#stopTicks = runtime.every(TICK_MS, () => this.#tick());
     this.#tick();
     const mover = new Mover(this.setup, this.topology);
-    const tasks = [() => mover.stepOwn(), () => mover.stepAsTarget(), () => mover.followClock()];
-    tasks.push(() => this.backups.endOverduePause());
-    if (shard === 0) tasks.push(() => this.#coordinator.step());
+    const { topology } = this;
+    const steps = [() => mover.stepOwn(), () => mover.stepAsTarget()];
+    steps.push(() => this.backups.endOverduePause());
+    if (shard === 0) steps.push(() => this.#coordinator.step());
+    const tasks = steps.map((step) => async () => topology.shards.includes(topology.own) && step());
+    // The nodes of a removed shard still serve clients, and some responses have its revision.
+    tasks.push(() => mover.followClock());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
   }
 
@@ -188,16 +192,15 @@ export class Shards implements Router, OtherShards {
     this.#server.publish({ ...this.#host.report(role), reaches });
   }
 
-  /** Repeats a task while this node leads a shard of the store. A failed step is planned again. */
+  /** Repeats a task while this node leads its shard. A failed step is planned again. */
   async #lead(task: () => Promise<boolean>): Promise<void> {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
       const changed = topology.changed.wait();
-      const isMember =
-        topology.own.position.state !== null && topology.shards.includes(topology.own);
+      const hasJoined = topology.own.position.state !== null;
       try {
-        const hasChanged = isMember && this.#host.role() === "leader" && (await task());
+        const hasChanged = hasJoined && this.#host.role() === "leader" && (await task());
         if (hasChanged) lastProblem = "";
         else await changed;
       } catch (error) {

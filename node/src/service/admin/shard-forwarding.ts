@@ -108,8 +108,11 @@ export class ShardForwarding {
   async forward(caller: Caller, request: ShardRequest): Promise<ShardResponse | null> {
     const { shard, mutates, body } = request;
     const { name } = this.#gate.nodeForAdmin(caller);
-    const ownLeader = this.#shards?.current()?.topology.own.leader ?? name;
-    if (shard === this.#ownShard && (mutates || ownLeader === name || !this.#gate.isSharded)) {
+    const known = this.#shards?.current()?.topology;
+    const ownLeader = known?.own.leader ?? name;
+    // After this node's shard has left the store, another cluster can get its number.
+    const isOwn = shard === this.#ownShard && (known?.shards[shard] ?? known?.own) === known?.own;
+    if (isOwn && (mutates || ownLeader === name || !this.#gate.isSharded)) {
       return null;
     }
     const topology = this.#gate.shardsForAdmin(caller)?.topology;

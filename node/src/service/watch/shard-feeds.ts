@@ -154,6 +154,12 @@ export class ShardFeeds {
 
   #onMoved(moved: readonly Interval[]): void {
     if (moved.length === 0) return;
+    // Another cluster may have a removed shard's number by now. No watch wants a negative set, so
+    // all of them leave such a feed below.
+    for (const [set, open] of [...this.#open].filter(([, { feed }]) => feed.isOutdated)) {
+      this.#open.delete(set);
+      this.#open.set(-set, open);
+    }
     const ranges = this.dispatchers.flatMap((dispatcher) => dispatcher.ranges.all());
     const affected = ranges.filter((range) =>
       moved.some((one) => overlaps(one, intervalOf(range))),

@@ -32,6 +32,11 @@ export class Feed {
     return Math.min(...this.#shards.map(({ position }) => position.revision));
   }
 
+  /** Whether one of its shards has left the store. */
+  get isOutdated(): boolean {
+    return this.#shards.some((shard) => !this.#topology.shards.includes(shard));
+  }
+
   /** See `ReplicaPort.events`. @param from at most `revision` */
   async events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
     const deadline = this.#topology.deadline(READ_MS);
