@@ -80,6 +80,11 @@ test("kv get loads what a request needs, and nothing else", async () => {
   assert.ok(bytes < GET_BYTES_MAX, `${bytes} bytes`);
 });
 
+test("the bundle loads the YAML library when it prints YAML", async () => {
+  const { packages } = await loadedBy(["context", "list", "-o", "yaml"], { HOME: directory });
+  assert.ok(packages.includes("yaml"));
+});
+
 test("kv fails if a file takes only a part of its last output", () => {
   writeFileSync(join(directory, "full"), "x".repeat(1022));
   const script = 'ulimit -f 1; exec "$0" dist/kv.js --version >> full';

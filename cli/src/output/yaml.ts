@@ -14,7 +14,8 @@ export function escapeControls(text: string): string {
 
 /** Returns a document as YAML, with a final line break. Loads the library on first use. */
 export async function toYaml(value: unknown): Promise<string> {
-  const { Document, visit } = await import("yaml");
+  // In a bundle, a CommonJS package that is loaded on demand has only a default export.
+  const { Document, visit } = (await import("yaml")).default;
   // kubectl reads YAML 1.1, where `no` is a boolean and `2026-01-01` is a date.
   const document = new Document(value, { compat: "yaml-1.1", aliasDuplicateObjects: false });
   visit(document, {
