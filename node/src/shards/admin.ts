@@ -118,6 +118,7 @@ export class ShardAdmin {
     });
     await updateMap(topology, deadline, async (map) => {
       const shards = entriesFor(map, spec);
+      checkNames(shards);
       const added = shards.slice(map.shards.length);
       await Promise.all(
         added.map((entry, at) =>
@@ -257,6 +258,14 @@ function entriesFor(map: ShardMap, spec: ShardingSpec): readonly ShardEntry[] {
     .slice(wanted.length + 1)
     .map((one) => ({ ...one, phase: "draining" as const }));
   return [...map.shards.slice(0, 1), ...wanted, ...draining];
+}
+
+/** Certificates, logs and `kv members` identify a node by its name alone. */
+function checkNames(shards: readonly ShardEntry[]): void {
+  const names = shards.flatMap(({ members }) => members.map(({ name }) => name));
+  const repeated = names.find((name, at) => names.indexOf(name) < at);
+  if (repeated !== undefined)
+    throw invalid(`two nodes are called ${repeated}: names must differ across all shards`);
 }
 
 function checkMove(map: ShardMap, goal: NonNullable<ShardMap["goal"]>): void {

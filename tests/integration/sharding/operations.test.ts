@@ -150,6 +150,9 @@ scenario("bad prefixes and moves are rejected", async () => {
   await assert.rejects(admin.moveRange({ prefix: "a/", shard: 3 }), invalid(/no shard 3/));
   await assert.rejects(store.configure(3, { prefixes: [] }), invalid(/at least one prefix/));
   await assert.rejects(store.configure(3, { prefixes: ["", "a/b/"] }), invalid(/would cut/));
+  const namesake = { ...(await store.addressOf(0)), clusterId: "f".repeat(32) };
+  const shards = [await store.addressOf(1), await store.addressOf(2), namesake];
+  await assert.rejects(store.configure(3, { shards }), invalid(/two nodes are called/));
   await assert.rejects(admin.cancelMove(), { code: "SHARDING_CONFLICT" });
   assert.partialDeepStrictEqual(await admin.shards(), { prefixes: [""], settled: true });
 });

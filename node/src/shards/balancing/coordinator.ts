@@ -208,6 +208,8 @@ export class Coordinator {
     if (this.#setup.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
     const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
     await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
+    // Clients may have seen the shard's latest revision.
+    await this.#topology.home.advanceTo(this.#topology.revision);
     return { shards: map.shards.slice(0, -1) };
   }
 }
