@@ -80,7 +80,7 @@ export const suites: readonly Suite[] = [
 
   { name: "simulation", tier: "test" },
   { name: "smoke", tier: "test" },
-  { name: "operator", tier: "test" },
+  { name: "operator", tier: "test", fileMinutesMax: 60 },
   { name: "unit", tier: "test" },
   { name: "paper", tier: "test" },
   { name: "golden", tier: "test" },
