@@ -242,7 +242,7 @@ async function startEtcdAndTarget(context: StepContext): Promise<void> {
     `etcdctl --endpoints ${url} --cacert etcd-ca.pem --cert client.pem --key client-key.pem \\
       put a 1`,
   );
-  const port = await startLocalCluster(context, { TLS: "1", KV_DATA: "target" });
+  const port = await startLocalCluster(context, { TLS: "1", KV_DATA: "target", SAMPLES: "0" });
   await terminal.run("unset KV_ENDPOINTS; cp target/token token; cp target/ca.pem store-ca.pem");
   workspace.placeholders.set(/https:\/\/etcd-\d:2379/g, url);
   workspace.placeholders.set("https://store:2379", `https://127.0.0.1:${port}`);
