@@ -1,12 +1,14 @@
 /**
  * Keys and policies of running nodes: what is on the disk, what is rejected, what is read again.
  */
+
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { KVStoreClient } from "@kvcluster/client";
+import { readUnlessDeleted } from "../../../node/testing/storage/open-database.ts";
 import { DEADLINE, newKey, onCluster, shareCluster } from "../harness/cluster.test-kit.ts";
 import {
   keyIdIn,
@@ -26,9 +28,9 @@ const CONFIGURATION_REJECTED = { code: 2, signal: null };
 const PLAINTEXT = "the-plaintext-that-nobody-may-find-on-a-disk";
 
 function filesBelow(directory: string): readonly string[] {
-  return readdirSync(directory, { recursive: true, encoding: "utf8" })
-    .map((name) => join(directory, name))
-    .filter((path) => statSync(path).isFile());
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
 }
 
 async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -195,10 +197,10 @@ test(
     }
     for (const node of cluster.nodes) await node.terminate();
     const files = cluster.nodes.flatMap((node) => filesBelow(node.dataDir));
-    const withKey = files.filter((path) => readFileSync(path).includes("plain/key-7"));
+    const withKey = files.filter((path) => readUnlessDeleted(path)?.includes("plain/key-7"));
     assert.ok(withKey.length >= cluster.nodes.length, "the files are not where this test looks");
     for (const path of [...files, ...cluster.nodes.map((node) => node.logFile)]) {
-      assert.ok(!readFileSync(path).includes(PLAINTEXT), `${path} holds a value`);
+      assert.ok(!readUnlessDeleted(path)?.includes(PLAINTEXT), `${path} holds a value`);
     }
     const names = new Set(withKey.map((path) => path.replace(/^.*\/data\//, "").split("/")[1]));
     t.diagnostic(`${files.length} files searched; the key is in ${[...names].join(", ")}`);

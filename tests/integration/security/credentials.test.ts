@@ -3,11 +3,13 @@
  * without a token and with one that grants nothing are in tests/integration/auth-matrix, the holder
  * of the peer secret is in peer-outsider.test.ts.
  */
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, test } from "node:test";
 import type { KvClaim } from "@kvcluster/protocol";
+import { readUnlessDeleted } from "../../../node/testing/storage/open-database.ts";
 import { DEADLINE, startTarget, type Target } from "./target.test-kit.ts";
 
 const KEY = "app/known-key";
@@ -89,6 +91,6 @@ test("the data directory has key names, but no value and no secret", DEADLINE, (
   const files = readdirSync(dataDir, { recursive: true, withFileTypes: true });
   const contents = files
     .filter((file) => file.isFile())
-    .map((file) => readFileSync(join(file.parentPath, file.name)));
+    .flatMap((file) => readUnlessDeleted(join(file.parentPath, file.name)) ?? []);
   assertSealed("the data directory", Buffer.concat(contents));
 });

@@ -1,10 +1,12 @@
 // Evidence for docs/adr/0001-segmented-log.md: why the Raft log is not kept in RocksDB.
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { cp, mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { copyOpenDatabase } from "../../../testing/storage/open-database.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 
 const BATCHES = 200;
@@ -33,7 +35,7 @@ async function writeSynced(directory: string, copy: string): Promise<void> {
     batch.put(keyOf(index), new Uint8Array(256).fill(index));
     engine.write(batch, { sync: true });
   }
-  await cp(directory, copy, { recursive: true });
+  copyOpenDatabase(directory, copy);
   await engine.close();
 }
 

@@ -1,10 +1,12 @@
 /** What remains of RocksDB's write-ahead log after the process or the power failed. */
+
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { configurationEntry, members, ORIGIN } from "../../../testing/mvcc/state.ts";
+import { copyOpenDatabase } from "../../../testing/storage/open-database.ts";
 import { StorageError } from "../../mvcc/errors.ts";
 import type { Engine } from "../../mvcc/index.ts";
 import { StateMachine } from "../../mvcc/state-machine.ts";
@@ -34,7 +36,7 @@ function logsIn(member: string): readonly { readonly path: string; readonly byte
     .filter((name) => name.endsWith(".log"))
     .sort()
     .map((name) => join(member, STATE, name))
-    .map((path) => ({ path, bytes: statSync(path).size }))
+    .map((path) => ({ path, bytes: statSync(path, { throwIfNoEntry: false })?.size ?? 0 }))
     .filter(({ bytes }, at, { length }) => bytes > 0 || at === length - 1);
 }
 
@@ -76,7 +78,8 @@ class Writer {
 /** A copy of the state as the end of the process leaves it. */
 function kill(member: string): string {
   const after = join(member, "after");
-  cpSync(join(member, STATE), join(after, STATE), { recursive: true });
+  rmSync(after, { recursive: true, force: true });
+  copyOpenDatabase(join(member, STATE), join(after, STATE));
   return after;
 }
 
