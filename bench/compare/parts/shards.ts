@@ -18,7 +18,7 @@ import {
 import { table } from "../table.ts";
 import { buildGoClient, type Load, type Result, runLoad } from "./go-client.ts";
 
-/** Nine nodes then leave almost a core of two to the load generator. */
+/** Nine nodes and the baseline then leave half a core of two to the load generators. */
 const CORES_PER_NODE = 0.12;
 /** The Go client's keys are this prefix and six digits. Each thousand is a block. */
 const PREFIX = "bench/256/";
@@ -34,6 +34,11 @@ const LAYOUTS = [
   { title: "Two shards", shards: 2, nodes: 3 },
   { title: "Three shards", shards: 3, nodes: 3 },
 ] as const;
+
+function describeTimes(ms: readonly number[]): string {
+  const p99 = ms.toSorted((a, b) => a - b)[Math.ceil(0.99 * ms.length) - 1] ?? 0;
+  return `${milliseconds(median(ms))} ms at the median and ${milliseconds(p99)} ms at p99`;
+}
 
 class Subject {
   readonly store: ShardedStore;
@@ -116,6 +121,7 @@ class Subject {
   async measurePauses(): Promise<string> {
     const { store } = this;
     const slowest = [0];
+    const all: number[] = [];
     let isMoving = true;
     const write = async (): Promise<void> => {
       for (let count = 0; isMoving; count += 1) {
@@ -123,7 +129,9 @@ class Subject {
         await store
           .via(count % 3)
           .put(`${PREFIX}000${100 + (count % 900)}`, "v".repeat(data.valueBytes));
-        slowest.push(Math.max(slowest.pop() ?? 0, performance.now() - startedMs));
+        const tookMs = performance.now() - startedMs;
+        all.push(tookMs);
+        slowest.push(Math.max(slowest.pop() ?? 0, tookMs));
       }
     };
     const move = async (): Promise<void> => {
@@ -134,12 +142,10 @@ class Subject {
       isMoving = false;
     };
     await Promise.all([move(), write()]);
-    const p99 = slowest.toSorted((a, b) => a - b)[Math.ceil(0.99 * slowest.length) - 1] ?? 0;
-    const times =
-      `${milliseconds(median(slowest))} ms at the median ` + `and ${milliseconds(p99)} ms at p99`;
     return (
       `In ${slowest.length} moves of 1,000 keys under one writer, ` +
-      `a move's slowest write took ${times} (goal: below 100).`
+      `a move's slowest write took ${describeTimes(slowest)} (goal: below 100). ` +
+      `All writes took ${describeTimes(all)}.`
     );
   }
 }
@@ -148,7 +154,7 @@ async function run(context: BenchContext): Promise<PartReport> {
   await buildGoClient(context);
   const rows: string[][] = [];
   const notes: string[] = [];
-  // The machine's speed drifts, so the baseline keeps running, and takes turns with each layout.
+  // The machine's speed drifts, so the baseline runs during the same seconds as each layout.
   const baseline = new Subject(context, LAYOUTS[0]);
   await using stores = new AsyncDisposableStack();
   stores.defer(() => baseline.store.destroy());
@@ -160,7 +166,7 @@ async function run(context: BenchContext): Promise<PartReport> {
     await subject.start();
     const pairs: (readonly [Result, Result])[] = [];
     while (pairs.length < context.sizes.rounds)
-      pairs.push([await subject.putsWithQuota(), await baseline.putsWithQuota()]);
+      pairs.push(await Promise.all([subject.putsWithQuota(), baseline.putsWithQuota()]));
     const both = (metric: keyof Result): string =>
       `${rate(median(pairs.map(([one]) => one[metric])))} ` +
       `(${rate(median(pairs.map(([, one]) => one[metric])))})`;
@@ -180,7 +186,8 @@ async function run(context: BenchContext): Promise<PartReport> {
   const head = ["Layout", "Nodes", "× three unsharded nodes", "Puts per second", "CPU µs"];
   const setup =
     `Each node has a quota of ${CORES_PER_NODE} cores, ` +
-    `and ${IN_FLIGHT_PER_NODE} puts in flight. Without quotas:`;
+    `and ${IN_FLIGHT_PER_NODE} puts in flight. ` +
+    "The unsharded nodes (in parentheses) run at the same time. Without quotas:";
   return { text: `${table(head, rows)}\n\n${setup}\n\n- ${notes.join("\n- ")}`, measurements: [] };
 }
 

@@ -16,11 +16,18 @@ import type { ShardsSetup } from "./ports.ts";
 import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
 import { RoutedReplica, type RoutedRequest, type Router } from "./routing/routed-replica.ts";
-import { Topology } from "./routing/topology.ts";
+import { stateOf, Topology } from "./routing/topology.ts";
 import { REPORT_MS, type Report } from "./rpc/calls.ts";
 import { ShardServer } from "./rpc/server.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
-import { sleep, TICK_MS, tolerate } from "./tasks.ts";
+import { Signal, sleep, TICK_MS, tolerate } from "./tasks.ts";
+
+/** Changes with each step that other nodes wait for, but not with a batch of a copy or purge. */
+function milestoneOf(state: ShardState): string {
+  const { map, frozen, decided, incoming, adopted, garbage, floor, pausedAt } = state;
+  const move = [incoming?.move.id, frozen?.revision, decided.move, adopted, garbage.length];
+  return [map.version, floor, pausedAt, ...move].join();
+}
 
 export class Shards implements Router, OtherShards {
   readonly setup: ShardsSetup;
@@ -32,7 +39,8 @@ export class Shards implements Router, OtherShards {
   readonly #host: Host;
   readonly #server: ShardServer;
   readonly #coordinator: Coordinator;
-  #published: { role: Report["role"]; stateIndex: number; atMs: number } | null = null;
+  #published: { role: Report["role"]; milestone: string; atMs: number } | null = null;
+  readonly #elected = new Signal();
   #applied: ShardState | undefined;
   #usage: readonly PrefixUsage[] | null = null;
   #stopTicks: (() => void) | null = null;
@@ -84,6 +92,7 @@ export class Shards implements Router, OtherShards {
     this.#stopTicks = null;
     this.#server.close("this node is shutting down");
     this.topology.close();
+    this.#elected.notify();
   }
 
   /** Call it after each applied batch. */
@@ -181,12 +190,13 @@ export class Shards implements Router, OtherShards {
     }
     if (this.#stopTicks === null) return;
     const role = this.#isLeaving ? "leaderless" : this.#host.role();
-    const { stateIndex } = own.position;
+    const milestone = role === "leader" ? milestoneOf(stateOf(own)) : "";
     const atMs = this.setup.runtime.monotonicMs();
     const last = this.#published;
-    const isNews = last?.role !== role || (role === "leader" && last.stateIndex !== stateIndex);
+    const isNews = last?.role !== role || last.milestone !== milestone;
     if (!isNews && atMs - last.atMs < REPORT_MS[role === "leader" ? role : "other"]) return;
-    this.#published = { role, stateIndex, atMs };
+    this.#published = { role, milestone, atMs };
+    if (role === "leader") this.#elected.notify();
     this.topology.connect();
     const reaches = this.topology.shards.flatMap((one) => (one.leader === null ? [] : one.number));
     this.#server.publish({ ...this.#host.report(role), reaches });
@@ -197,7 +207,8 @@ export class Shards implements Router, OtherShards {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
-      const changed = topology.changed.wait();
+      const isLeader = this.#published?.role === "leader";
+      const changed = (isLeader ? topology.changed : this.#elected).wait();
       const hasJoined = topology.own.position.state !== null;
       try {
         const hasChanged = hasJoined && this.#host.role() === "leader" && (await task());

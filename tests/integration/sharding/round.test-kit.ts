@@ -87,8 +87,9 @@ export class Round implements AsyncDisposable {
    */
   async check(unresolved: Map<string, readonly Operation[]>): Promise<Counts> {
     await Promise.all(this.#workloads.map((workload) => workload.progresses(10)));
-    assert.deepEqual(await this.#contest.end(), []);
+    // In this order, so that a lock that stays taken is a bug, and not an overloaded machine.
     await this.#stopRequests();
+    assert.deepEqual(await this.#contest.end(), []);
     await this.#listing;
     const { product } = this.#clients;
     this.#lists.push((await readState(new ProductClient(product), PREFIX)).operation);

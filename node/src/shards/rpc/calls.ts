@@ -310,7 +310,7 @@ export function isChange(method: Method): boolean {
 
 /** A frame is sent as soon as it has this size. */
 export const FRAME_BYTES: number = 256 * 1024;
-/** A member reports this often, and whenever its role changes, or the state that it leads. */
+/** A member reports this often, and at once after a step or role change that others wait for. */
 export const REPORT_MS = { leader: 500, other: 1000 } as const;
 
 export interface Failure {

@@ -15,6 +15,7 @@ import {
   RETRY,
   type Report,
   type RequestOf,
+  type Trailer,
   trailerFormat,
 } from "./calls.ts";
 
@@ -37,6 +38,13 @@ interface Call<M extends Method> {
   /** The router has seen the shard at this index, and must not see it go back. */
   readonly minIndex: number;
   readonly request: RequestOf<M>;
+}
+
+/** The end of a response frame: the ID 0 and the trailer. */
+function encodeTrailer(trailer: Trailer): Uint8Array {
+  const writer = new ByteWriter(512, "pooled").u64(0);
+  trailerFormat.write(writer, trailer);
+  return writer.finish();
 }
 
 export class ShardServer {
@@ -157,17 +165,17 @@ export class ShardServer {
       return;
     }
     const clockMs = Math.floor(this.#setup.runtime.monotonicMs());
+    // The state can have hundreds of tenures, so all routers share one encoding.
+    const trailers = new Map<ShardPosition["state"], Uint8Array>();
     for (const session of sessions) {
-      const frame = (session.frame ?? new ByteWriter(512, "pooled")).u64(0);
-      const isKnown = session.sentStateIndex === position.stateIndex;
-      trailerFormat.write(frame, {
-        position: isKnown ? { ...position, state: null } : position,
-        report,
-        clockMs,
-      });
+      const state = session.sentStateIndex === position.stateIndex ? null : position.state;
+      const trailer =
+        trailers.get(state) ?? encodeTrailer({ position: { ...position, state }, report, clockMs });
+      trailers.set(state, trailer);
+      const frame = session.frame?.raw(trailer).finish() ?? trailer;
       session.frame = null;
       session.sentStateIndex = position.stateIndex;
-      session.channel.send(frame.finish());
+      session.channel.send(frame);
     }
     this.#backlogBytes = 0;
     for (const { channel } of this.#sessions) this.#backlogBytes += channel.backlogBytes();
