@@ -64,29 +64,3 @@ scenario("a removed shard doesn't respond for its successor", async () => {
   await viaRemoved().admin.shards();
   assert.equal((await viaRemoved().cluster({ shard: 1 })).node.name, "new-node-1");
 });
-
-scenario("a lost shard can leave only if it owns no keys", async () => {
-  const [home = assert.fail(), lost = assert.fail()] = store.nodes;
-  await store.move("b/", 1);
-  const { revision } = await store.via(0).put("b/k", "kept");
-  await lost.kill();
-  await store.via(0).admin.configureShards({ prefixes: [""], shards: [], retainMs: 0 });
-  await assert.rejects(store.via(0).get("b/k"), { code: "SHARD_UNAVAILABLE" });
-  // The new leader knows nothing of the lost shard's ranges.
-  await home.kill();
-  home.start();
-  await eventually("shard 0 serves", () => store.via(0).get("a/start"));
-  await store.via(0).admin.configureShards({ prefixes: [""], shards: [], retainMs: 3_600_000 });
-  lost.start();
-  await eventually("it has drained", async () => {
-    const { shards, ranges, move } = await store.via(0).admin.shards();
-    return shards.length === 2 && move === null && ranges.length === 1;
-  });
-
-  await Promise.all([lost.kill(), home.kill()]);
-  home.start();
-  await eventually("shard 0 serves", () => store.via(0).get("a/start"));
-  assert.equal((await store.configure(1)).shards.length, 1);
-  assert.equal((await store.via(0).get("b/k"))?.text(), "kept");
-  await assert.rejects(store.via(0).get("b/k", { revision }), { code: "REVISION_COMPACTED" });
-});

@@ -67,8 +67,6 @@ export class Coordinator {
   readonly #topology: Topology;
   #surveyed = { version: 0, atMs: 0 };
   #imbalance = { name: "", sinceMs: 0 };
-  /** The version of the map at which each warning was last logged. */
-  readonly #warned = new Map<string, number>();
   #pausedUntilMs = 0;
   #movedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -146,6 +144,7 @@ export class Coordinator {
     const barriers = shards.map((one) => one.readBarrier(deadline).then(() => true, tolerate));
     const isUp = await Promise.all(barriers);
     const surveys = await Promise.all(shards.map((shard) => survey(topology, shard)));
+    const facts = { map, surveys, nowMs: runtime.wallMs() };
     if (map.goal !== null) {
       const target = shards[map.goal.to];
       if (target === undefined || (isUp[map.goal.to] && owns(stateOf(target), map.goal)))
@@ -153,14 +152,15 @@ export class Coordinator {
       const sources = surveys.filter(({ shard }) => isUp[shard]);
       return this.#start(map, gather(sources, map.goal, { to: map.goal.to, reason: "manual" }));
     }
-    // A draining shard isn't needed if the others own all keys. So an empty one can leave if lost.
-    const isComplete = surveys.every(({ shard, isCurrent }) =>
-      isUp[shard] ? isCurrent : map.shards[shard]?.phase === "draining",
-    );
-    const confirmed = surveys.map((one) => (isUp[one.shard] ? one : { ...one, owned: [] }));
-    const ranges = confirmed.flatMap(({ owned }) => owned);
-    if (!isComplete || !covers(ranges, ALL_KEYS)) return null;
-    const facts = { map, surveys: confirmed, nowMs: runtime.wallMs() };
+    const isComplete = !isUp.includes(null) && surveys.every(({ isCurrent }) => isCurrent);
+    if (
+      !isComplete ||
+      !covers(
+        surveys.flatMap(({ owned }) => owned),
+        ALL_KEYS,
+      )
+    )
+      return null;
     this.hotspots = findHotspots(facts);
     return nowMs < this.#pausedUntilMs ? null : await this.#planAutomatic(map, facts);
   }
@@ -170,14 +170,11 @@ export class Coordinator {
     if (hasNewPrefixes(map)) {
       const move = gatherRemoved(facts);
       if (move === null) return { prefixes: map.wantedPrefixes };
-      if (surveys[0] && hasSpaceFor(surveys[0], move.size.bytes)) return this.#start(map, move);
-      this.#warn(map, "a prefix can't be removed: grow the volumes of shard 0");
+      return surveys[0] && hasSpaceFor(surveys[0], move.size.bytes) ? this.#start(map, move) : null;
     }
     if (map.shards.at(-1)?.phase === "draining") {
-      return this.#start(map, drain(facts)) ?? (await this.#removeDrained(map, facts));
+      return this.#start(map, drain(facts)) ?? (await this.#removeDrained(map));
     }
-    // Any other move could take away what was already gathered.
-    if (hasNewPrefixes(map)) return null;
     const filling = surveys.findLast(({ shard }) => map.shards[shard]?.phase === "filling");
     if (filling !== undefined) {
       const shards = map.shards.map((one, at) =>
@@ -200,34 +197,16 @@ export class Coordinator {
     return move && { move: { ...move, id: version + 1, startedAtMs } };
   }
 
-  #warn({ version }: ShardMap, message: string): null {
-    if (this.#warned.get(message) !== version) this.#setup.log.warn({ version }, message);
-    this.#warned.set(message, version);
-    return null;
-  }
-
   /** The shard's history leaves with it, so the others first compact up to its last release. */
-  async #removeDrained(map: ShardMap, { surveys, nowMs }: BalanceFacts): Promise<Change> {
-    const number = map.shards.length - 1;
-    const leaving = this.#topology.shards[number];
-    if (leaving === undefined) return null;
-    if (surveys[number]?.owned.length !== 0) {
-      return this.#warn(map, `shard ${number} can't drain: grow the volumes of another shard`);
-    }
-    const shards = this.#topology.shards.filter(
-      (one) => map.shards[one.number]?.phase !== "draining" || !one.isDown,
-    );
+  async #removeDrained(map: ShardMap): Promise<Change> {
+    const { shards } = this.#topology;
     const states = shards.map(stateOf);
+    const last = states.at(-1);
+    if (last === undefined || last.owned.length > 0) return null;
     if (states.some(({ incoming, garbage }) => incoming !== null || garbage.length > 0))
       return null;
-    const last = stateOf(leaving);
-    if (nowMs < last.decided.atMs + map.retainMs) return null;
-    // If the shard is down, only the tenures that followed its own show its releases.
-    const successors = states
-      .flatMap(({ owned, past }) => [...owned, ...past])
-      .filter(({ source }) => source === number);
-    const releases = [...last.past.map((one) => one.until), ...successors.map((one) => one.since)];
-    const revision = Math.max(last.floor, ...releases);
+    if (this.#setup.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
+    const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
     await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
     // Clients may have seen the shard's latest revision.
     await this.#topology.home.advanceTo(this.#topology.revision);
