@@ -80,7 +80,7 @@ test("a member repeats a lost chunk, limits its snapshots, and closes abandoned 
   assert.equal(world.closed, OPEN_SNAPSHOTS_MAX - 1);
 });
 
-test("slow shards get longer pauses until a backup succeeds, and short ones again later", async () => {
+test("slow shards get longer pauses until a backup succeeds, and short ones later", async () => {
   const { world, backups } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened % 2 === 0) return;
