@@ -184,12 +184,17 @@ export class Lease implements AsyncDisposable {
 
   async #renewAll(): Promise<void> {
     const { signal } = this.#ended;
-    await pause(Math.min(this.ttlMs / RENEWALS_PER_TTL, TIMER_MS_MAX), signal);
+    await pause(this.#dueInMs(), signal);
     while (!signal.aborted) {
       const isRenewed = await this.#renew(signal);
-      const pauseMs = isRenewed ? this.ttlMs / RENEWALS_PER_TTL : RETRY_MS;
-      await pause(Math.min(pauseMs, TIMER_MS_MAX), signal);
+      await pause(isRenewed ? this.#dueInMs() : RETRY_MS, signal);
     }
+  }
+
+  /** Time until the next renewal. A slow grant or renewal has already used some of it. */
+  #dueInMs(): number {
+    const dueInMs = this.ttlMs / RENEWALS_PER_TTL - (this.ttlMs - this.remainingMs());
+    return Math.min(Math.max(RETRY_MS, dueInMs), TIMER_MS_MAX);
   }
 
   async #renew(signal: AbortSignal): Promise<boolean> {

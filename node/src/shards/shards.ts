@@ -207,8 +207,9 @@ export class Shards implements Router, OtherShards {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
-      const isLeader = this.#published?.role === "leader";
-      const changed = (isLeader ? topology.changed : this.#elected).wait();
+      // A leader that is leaving reports another role, but must still end an overdue freeze.
+      const mayLead = this.#published?.role === "leader" || this.#isLeaving;
+      const changed = (mayLead ? topology.changed : this.#elected).wait();
       const hasJoined = topology.own.position.state !== null;
       try {
         const hasChanged = hasJoined && this.#host.role() === "leader" && (await task());
