@@ -1,4 +1,5 @@
 /** The client library's main class. docs/reference/client.md is generated from its docstrings. */
+
 import type {
   BatchResponse,
   ClusterMember,
@@ -17,6 +18,7 @@ import {
   check,
   consistencyRule,
   functionRule,
+  objectRule,
   revisionRule,
 } from "./argument-checks.ts";
 import { ClusterAdmin } from "./cluster-admin.ts";
@@ -498,12 +500,18 @@ export class KVStoreClient implements AsyncDisposable {
 
   /**
    * Returns the leader, the members and their replication progress. Prefers the leader's view.
+   * With `linearizable`, the node first passes a read barrier, which needs a quorum.
    *
    * @example
    * console.log(await client.cluster());
    */
-  async cluster(options: ShardOptions = {}): Promise<ClusterStatus> {
-    return decodeCluster(await this.#read("/v1/cluster", options));
+  async cluster(
+    options: ShardOptions & { readonly linearizable?: boolean } = {},
+  ): Promise<ClusterStatus> {
+    check("the options", options, objectRule);
+    const { linearizable, ...rest } = options;
+    const query = linearizable === true ? "?linearizable=true" : "";
+    return decodeCluster(await this.#read(`/v1/cluster${query}`, rest));
   }
 
   /**

@@ -14,6 +14,7 @@ import type {
   MemberAddressesBody,
   MoveRequest,
   NodeIdentity,
+  RecoverShardsRequest,
   ShardingRequest,
   ShardsResponse,
   Verb,
@@ -325,6 +326,22 @@ export class ClusterAdmin {
   async configureShards(body: ShardingRequest, options: CallOptions = {}): Promise<ShardsResponse> {
     check("the shards", body, objectRule);
     return decodeShards(await this.#send("PUT", { path: "/v1/shards", body }, options));
+  }
+
+  /**
+   * Replaces shards that have lost their quorum with the clusters that were salvaged from them.
+   * This compacts the store.
+   *
+   * @throws SHARDING_CONFLICT or SHARD_UNAVAILABLE.
+   * @example
+   * await client.admin.recoverShards(JSON.parse(process.env["SHARDS"] ?? ""));
+   */
+  async recoverShards(
+    body: RecoverShardsRequest,
+    options: CallOptions = {},
+  ): Promise<ShardsResponse> {
+    check("the shards", body, objectRule);
+    return decodeShards(await this.#send("POST", { path: "/v1/shards/recover", body }, options));
   }
 
   /**

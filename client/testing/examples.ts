@@ -187,6 +187,9 @@ async () => {
 await client.admin.configureShards({ prefixes: ["users/"], shards: [] });
 },
 async () => {
+await client.admin.recoverShards(JSON.parse(process.env["SHARDS"] ?? ""));
+},
+async () => {
 await client.admin.moveRange({ prefix: "users/anna/", shard: 2 });
 },
 async () => {

@@ -20,7 +20,15 @@ export function moveOf(given: Partial<MoveStatus> = {}): MoveStatus {
 export function shardsOf(given: Partial<ShardsResponse> = {}, down = -1): ShardsResponse {
   return {
     ...{ version: 5, prefixes: [""], pendingPrefixes: null, balance: true, settled: true },
-    ...{ ranges: [rangeOf("", null, 0)], requested: null, move: null, lastMove: null },
+    ...{
+      ranges: [rangeOf("", null, 0)],
+      requested: null,
+      move: null,
+      confirmed: true,
+      retainMs: 0,
+      dryRun: [],
+      lastMove: null,
+    },
     hotspots: [],
     shards: [0, 1].map((number) => ({
       ...{ number, clusterId: String(number).repeat(32), phase: "active", revision: 16, ...usage },

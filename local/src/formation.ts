@@ -201,8 +201,8 @@ export class Formation {
   async #observeNode(process: FormationNode): Promise<ObservedNode> {
     try {
       const readiness = await this.#at(process.node, (client) => client.readiness());
-      const { phase, ready, reasons } = readiness;
-      return { process, phase, isReady: ready, reasons };
+      const { phase, ready, detached = false, reasons } = readiness;
+      return { process, phase, isReady: ready || detached, reasons };
     } catch (error) {
       if (!(error instanceof KVClientError)) throw error;
       return { process, phase: null, isReady: false, reasons: [error.message] };

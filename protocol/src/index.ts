@@ -150,6 +150,8 @@ export {
   type MoveRequest,
   type MoveStatus,
   moveRequestSchema,
+  type RecoverShardsRequest,
+  recoverShardsRequestSchema,
   SHARD_RETAIN_MS_DEFAULT,
   type ShardAddress,
   type ShardingRequest,

@@ -58,6 +58,21 @@ export const shardingRequestSchema: JsonSchema<ShardingRequest> = schemaOf<Shard
   ),
 );
 
+/** Body of `POST /v1/shards/recover`. */
+export interface RecoverShardsRequest {
+  /** All shards, from shard 0 on. Each is the map's cluster, or one that was salvaged from it. */
+  readonly shards: readonly ShardAddress[];
+}
+
+/** JSON schema of {@link RecoverShardsRequest}. */
+export const recoverShardsRequestSchema: JsonSchema<RecoverShardsRequest> =
+  schemaOf<RecoverShardsRequest>()(
+    Type.Object(
+      { shards: Type.Array(Type.Object(address, strict), { minItems: 2, maxItems: 16 }) },
+      strict,
+    ),
+  );
+
 /** Body of `POST /v1/shards/move`. */
 export interface MoveRequest {
   /** All keys with this prefix move. It must not cut a partition. */
@@ -137,6 +152,23 @@ export interface MoveStatus extends KeyBounds {
 export interface ShardsResponse {
   /** Grows with each request and move. A node that can't reach shard 0 may report an older one. */
   readonly version: number;
+  /** Whether shard 0 has confirmed, with a linearizable read, that this version is the latest. */
+  readonly confirmed: boolean;
+  /** See {@link ShardingRequest.retainMs}. */
+  readonly retainMs: number;
+  /**
+   * With prefixes and one shard: the clients whose requests a second shard would reject. Each node
+   * reports those that it has served since its start, at most the latest 32.
+   */
+  readonly dryRun: readonly {
+    readonly subject: string;
+    readonly issuer: string;
+    readonly requests: number;
+    /** Two partitions of the latest request, in words. */
+    readonly partitions: string;
+    /** RFC 3339. */
+    readonly lastSeen: string;
+  }[];
   /** The declared prefixes in force. */
   readonly prefixes: readonly string[];
   /** Those that replace them once the partitions of removed ones are on shard 0, or null. */
@@ -184,6 +216,17 @@ const move = Type.Union([
 export const shardsResponseSchema: JsonSchema<ShardsResponse> = schemaOf<ShardsResponse>()(
   Type.Object({
     version: count,
+    confirmed: Type.Boolean(),
+    retainMs: count,
+    dryRun: Type.Array(
+      Type.Object({
+        subject: Type.String(),
+        issuer: Type.String(),
+        requests: count,
+        partitions: Type.String(),
+        lastSeen: Type.String(),
+      }),
+    ),
     prefixes: Type.Array(Type.String()),
     pendingPrefixes: Type.Union([Type.Array(Type.String()), Type.Null()]),
     balance: Type.Boolean(),

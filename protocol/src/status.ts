@@ -293,6 +293,8 @@ export interface Readiness {
   readonly role: NodeRole | null;
   readonly phase: NodePhase;
   readonly leader: { readonly name: string; readonly clientAddress: string } | null;
+  /** Set if the node works, and isn't ready only because its shard isn't part of a store. */
+  readonly detached?: boolean;
   /** Why it is not ready; empty when it is. */
   readonly reasons: readonly string[];
   /** With `?verbose`. */
@@ -317,6 +319,9 @@ export const readinessSchema: JsonSchema<Readiness> = schemaOf<Readiness>()(
         Type.Object({ name: Type.String(), clientAddress: Type.String() }),
         Type.Null(),
       ]),
+      detached: Type.Optional(
+        Type.Boolean({ description: "The node works, but its shard isn't part of a store" }),
+      ),
       reasons: Type.Array(Type.String(), { description: "Why it is not ready" }),
       checks: Type.Optional(healthChecksField),
     },

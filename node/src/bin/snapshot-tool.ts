@@ -130,10 +130,11 @@ function readText(path: string): string {
 async function openBackup(
   source: string,
   { dataDir, storage }: Config,
-  authorizationFile: string | null,
+  { authorizationFile, shards }: { authorizationFile: string | null; shards: number },
 ): Promise<AsyncIterable<Uint8Array>> {
   const { bavail, bsize } = await statfs(dataDir);
-  const bytesMax = Math.max(0, bavail * bsize - storage.freeBytesMin);
+  // A shard stores only its own part of the file.
+  const bytesMax = shards * Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
     const authorization = authorizationFile === null ? null : readText(authorizationFile).trim();
     return download(source, { authorization, bytesMax });
@@ -244,10 +245,10 @@ async function restore(words: readonly string[]): Promise<object> {
   const { bump, authorizationFile, resultFile, isOnlyIfBlank, settings, shardFlags } =
     readRestoreFlags(flags);
   const config = loadConfig({ argv: settings, env: process.env, readFile: readText });
-  const choice = readShardChoice(shardFlags, config, Date.now());
+  if (survivor !== null && (shardFlags.shards ?? shardFlags.time) !== null)
+    throw new UsageError("--shards and --restore-time are for a backup, not for --salvage");
+  const choice = survivor === null ? readShardChoice(shardFlags, config, Date.now()) : null;
   if (typeof choice === "string") throw new UsageError(choice);
-  if (survivor !== null && choice !== null)
-    throw new UsageError("salvage all shards to a file first, and then restore that");
   if (survivor !== null) assertOutside(survivor, [config.dataDir, resultFile]);
   const load = (wrapped: WrappedKeys): KeyRing => loadKeyRing(config.keyRingFile, wrapped).ring;
   const open = (): Promise<KeyRing> => openRing(config.keyService.socket, load);
@@ -274,7 +275,10 @@ async function restore(words: readonly string[]): Promise<object> {
       survivor === null
         ? restoreFrom({
             type: "backup",
-            bytes: await openBackup(backup, config, authorizationFile),
+            bytes: await openBackup(backup, config, {
+              authorizationFile,
+              shards: choice?.firstMembers.length ?? 1,
+            }),
             ...(choice && { choice }),
           })
         : withMember(survivor, (member) => restoreFrom({ type: "member", member }));

@@ -159,7 +159,7 @@ export {
   toInterval,
 } from "./shard/intervals.ts";
 export { findCrossing, findCut, type Partition, partitionOf } from "./shard/partitions.ts";
-export { newestMap, type RestoredShards, restoreShards } from "./shard/restore.ts";
+export { fingerprintOf, newestMap, type RestoredShards, restoreShards } from "./shard/restore.ts";
 export type {
   CopyCursor,
   Incoming,

@@ -272,6 +272,15 @@ export type ShardStep =
   | { readonly type: "advance"; readonly revision: number }
   /** Compacts, and drops the tenures that have no history left. */
   | { readonly type: "forget"; readonly revision: number }
+  /** In a recovery: drops its history and its part of any move, and owns exactly `ranges`. */
+  | {
+      readonly type: "reset";
+      /** The `fingerprintOf` the state that it was planned for. */
+      readonly expected: string;
+      readonly ranges: readonly Interval[];
+      readonly revision: number;
+      readonly map: ShardMap;
+    }
   /** On the target: starts the copy. */
   | { readonly type: "begin"; readonly move: Move }
   /** On the target: installs a batch that was read after `steps` earlier ones. */

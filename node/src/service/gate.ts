@@ -377,8 +377,8 @@ export class Gate {
     const [reads, access] =
       span === "splitWrite" ? (["read", span] as const) : ([span, "write"] as const);
     const replica = permissions.every(isRead)
-      ? (this.#routed(permissions, reads, null) ?? this.#localReader())
-      : this.#writePort(caller, permissions, { access, isCharged: permissions.some(isWrite) });
+      ? (this.#routed(permissions, reads, caller.identity) ?? this.#localReader())
+      : this.#writePort(caller, permissions, access);
     // The data is incomplete. Administrators may read it, to verify it.
     if (this.#driver(null).isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
       throw rejectionOf("IMPORT_IN_PROGRESS", 0);
@@ -410,7 +410,7 @@ export class Gate {
    */
   authorizeLeases(caller: Caller): ReplicaPort {
     this.authorizeVerb(caller, "write");
-    return this.#writePort(caller, [], { access: "write", isCharged: true });
+    return this.#writePort(caller, [], "write");
   }
 
   /**
@@ -456,7 +456,7 @@ export class Gate {
   #routed(
     permissions: readonly Permission[],
     access: RoutedRequest["access"],
-    writer: Identity | null,
+    client: Identity | null,
   ): ReplicaPort | null {
     const shards = this.#shards?.current() ?? null;
     if (shards === null) return null;
@@ -465,7 +465,8 @@ export class Gate {
     return shards.port({
       ranges: ranges ?? permissions.flatMap((one) => one.ranges),
       access,
-      writer,
+      writer: access === "read" || !isCharged(permissions) ? null : client,
+      client,
     });
   }
 
@@ -477,14 +478,13 @@ export class Gate {
     return this.#reading;
   }
 
-  /** With `isCharged`, the writes count against the caller's allowance on a filling disk. */
   #writePort(
     caller: Caller,
     permissions: readonly Permission[],
-    { access, isCharged }: Pick<RoutedRequest, "access"> & { readonly isCharged: boolean },
+    access: RoutedRequest["access"],
   ): ReplicaPort {
-    const writer = isCharged ? caller.identity : null;
-    const port = this.#routed(permissions, access, writer) ?? this.#localWriter(writer);
+    const writer = isCharged(permissions) ? caller.identity : null;
+    const port = this.#routed(permissions, access, caller.identity) ?? this.#localWriter(writer);
     return this.#audit === null ? port : new AuditedReplica(port, this.#audit, actorOf(caller));
   }
 
@@ -512,4 +512,9 @@ function isRead({ verb }: Permission): boolean {
 
 function isWrite({ verb }: Permission): boolean {
   return verb === "write";
+}
+
+/** Whether a write counts against its client's allowance on a filling disk. Leases name no keys. */
+function isCharged(permissions: readonly Permission[]): boolean {
+  return permissions.length === 0 || permissions.some(isWrite);
 }

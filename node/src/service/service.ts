@@ -168,7 +168,7 @@ export class Service {
     this.imports = new Imports(gate, shared);
     this.maintenance = new Maintenance(gate, { ...ports, tasks });
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
-    this.health = new Health(node);
+    this.health = new Health(node, shards);
     this.facts = {
       nodeName: node.name,
       clusterId: () => gate.storeId,

@@ -1,4 +1,5 @@
 /** An administrator's changes of the map. Any node can make them. */
+
 import {
   findCut,
   fromBound,
@@ -17,14 +18,17 @@ import { hasSpaceFor, RANGES_MAX } from "./balancing/balancer.ts";
 import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
 import { sizeIn, survey } from "./balancing/survey.ts";
 import type { ShardsSetup } from "./ports.ts";
+import { readPlan } from "./recovery.ts";
 import { describePartition } from "./routing/routed-replica.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
 import { ShardClient } from "./rpc/shard-client.ts";
 import { type Deadline, TICK_MS } from "./tasks.ts";
 
+type Address = Omit<ShardEntry, "phase">;
+
 export interface ShardingSpec {
   /** All shards but shard 0, in order. Those of the map that are left out drain. */
-  readonly shards: readonly Omit<ShardEntry, "phase">[];
+  readonly shards: readonly Address[];
   readonly prefixes: readonly string[];
   readonly balances: boolean;
   readonly retainMs: number;
@@ -138,6 +142,36 @@ export class ShardAdmin {
     });
   }
 
+  /**
+   * Replaces lost shards with the clusters that were salvaged from them (recovery.ts).
+   * @param addresses of all shards, from shard 0 on
+   */
+  async recover(addresses: readonly Address[], deadlineMs: number): Promise<void> {
+    const topology = this.#topology;
+    const deadline = topology.deadline(deadlineMs);
+    const connections = addresses.map((address, number) => this.#connect(address, number));
+    const shards = connections.map(({ shard }) => shard);
+    try {
+      const { replaced, steps, incomplete } = await readPlan(shards, deadline);
+      const alive = replaced.find((number) => topology.shards[number]?.leader != null);
+      if (alive !== undefined) throw conflict(`shard ${alive} still has a leader: stop its nodes`);
+      // Logged first: a repeated recovery can no longer tell.
+      for (const { start, end } of incomplete) {
+        const range = { start: quote(start), end: quote(end) };
+        this.#setup.log.warn(
+          range,
+          "no shard has all keys of this range: check it against a backup",
+        );
+      }
+      for (const { shard, step } of steps) {
+        const result = await shards[shard]?.step(step, deadline);
+        if (result?.type === "failed") throw conflict(`shard ${shard} has changed: try again`);
+      }
+    } finally {
+      for (const { close } of connections) close();
+    }
+  }
+
   /** Asks for all keys with a prefix to move to a shard. */
   async move(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
     if (prefix.length > BOUND_LENGTH_MAX)
@@ -209,15 +243,8 @@ export class ShardAdmin {
   ): Promise<void> {
     const { number, clusterId } = entry;
     const { map, home } = this.#topology;
-    const shard = new ShardClient(this.#setup, {
-      number,
-      clusterId,
-      local: null,
-      onState: () => undefined,
-    });
-    const stop = this.#setup.runtime.every(TICK_MS, () => shard.tick());
+    const { shard, close } = this.#connect(entry, number);
     try {
-      shard.connect(entry);
       await this.#checkMembers(shard, deadline);
       if (
         !isSameKey(shard.report?.announcement.activeKey ?? null, home.report?.sealingKey ?? null)
@@ -238,9 +265,22 @@ export class ShardAdmin {
         `cluster ${clusterId} has data of its own or of another store: a new shard must be empty`,
       );
     } finally {
+      close();
+    }
+  }
+
+  /** Connects to a cluster that the map needn't name. */
+  #connect(entry: Address, number: number): { readonly shard: ShardClient; close(): void } {
+    const { clusterId } = entry;
+    const onState = (): void => undefined;
+    const shard = new ShardClient(this.#setup, { number, clusterId, local: null, onState });
+    const stop = this.#setup.runtime.every(TICK_MS, () => shard.tick());
+    shard.connect(entry);
+    const close = (): void => {
       stop();
       shard.close();
-    }
+    };
+    return { shard, close };
   }
 }
 

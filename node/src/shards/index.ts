@@ -18,6 +18,7 @@ export type {
   ShardNetwork,
   ShardsSetup,
 } from "./ports.ts";
+export type { DryRunClient } from "./routing/dry-run.ts";
 export { Feed } from "./routing/feed.ts";
 export type { RoutedRequest } from "./routing/routed-replica.ts";
 export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";

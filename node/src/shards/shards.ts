@@ -1,4 +1,5 @@
 /** Sharding on one node: it connects the router, the server and the leader's background work. */
+
 import { isSameKey, type ShardState } from "../kv/index.ts";
 import type {
   MemberAnnouncement,
@@ -13,6 +14,7 @@ import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
 import { Mover } from "./moves/mover.ts";
 import type { ShardsSetup } from "./ports.ts";
+import { DryRun } from "./routing/dry-run.ts";
 import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
 import { RoutedReplica, type RoutedRequest, type Router } from "./routing/routed-replica.ts";
@@ -34,6 +36,7 @@ export class Shards implements Router, OtherShards {
   readonly topology: Topology;
   readonly reads: Reads;
   readonly leases: ShardedLeases;
+  readonly dryRun: DryRun;
   readonly admin: ShardAdmin;
   readonly backups: Backups;
   readonly #host: Host;
@@ -54,6 +57,7 @@ export class Shards implements Router, OtherShards {
     this.topology = new Topology(setup, this.#host);
     this.reads = new Reads(this.topology);
     this.leases = new ShardedLeases(this.topology, this.reads);
+    this.dryRun = new DryRun(setup);
     this.admin = new ShardAdmin(setup, this.topology);
     this.backups = new Backups(setup, this.topology);
     this.#coordinator = new Coordinator(setup, this.topology);
@@ -69,7 +73,7 @@ export class Shards implements Router, OtherShards {
     const steps = [() => mover.stepOwn(), () => mover.stepAsTarget()];
     steps.push(() => this.backups.endOverduePause());
     if (shard === 0) steps.push(() => this.#coordinator.step());
-    const tasks = steps.map((step) => async () => topology.shards.includes(topology.own) && step());
+    const tasks = steps.map((step) => async () => !topology.isDetached && step());
     // The nodes of a removed shard still serve clients, and some responses have its revision.
     tasks.push(() => mover.followClock());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));

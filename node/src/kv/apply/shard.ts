@@ -2,6 +2,7 @@
  * Applies the steps of sharding (docs/internals/sharding.md). A step fails with CONFLICT unless the
  * state is the one that it expects, so a duplicate, or a step of a deposed leader, does no harm.
  */
+
 import { valueBytes } from "../codec/record.ts";
 import { isSealedForNow } from "../reencryption.ts";
 import { firstShardState, isSharded, owns, revisionAfter } from "../shard/fence.ts";
@@ -15,6 +16,7 @@ import {
   subtract,
   toBound,
 } from "../shard/intervals.ts";
+import { fingerprintOf, reassign } from "../shard/restore.ts";
 import type { ShardState, Tenure } from "../shard/types.ts";
 import { type CommandResult, type ShardStep, type StoredRecord, toRevision } from "../types.ts";
 import { applyGuestEnd, applyWidening, hostGuest } from "./lease.ts";
@@ -75,6 +77,8 @@ function change(
       return configure(context, step);
     case "forget":
       return forget(context, step);
+    case "reset":
+      return reset(context, step);
     case "begin":
       return begin(context, step);
     case "copy":
@@ -121,7 +125,9 @@ function advancePast(context: Context, revision: number): number {
 function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
   const { version, shards } = state.map;
   const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
-  const isSameStore = shard === 0 || map.shards[0]?.clusterId === shards[0]?.clusterId;
+  // A recovery changes the ID of shard 0. Another store would first send a map without this shard.
+  const isSameStore =
+    shard < map.shards.length || map.shards[0]?.clusterId === shards[0]?.clusterId;
   if (shard !== state.shard || !isNext || !isSameStore) return null;
   return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
 }
@@ -149,6 +155,24 @@ function forget(context: Context, { revision }: Step<"forget">): Changed {
   advance(context, floor);
   if (floor > view.compactRevision) sink.compact(floor);
   return { floor, ...tenuresFrom(state, floor, view.timestampMs) };
+}
+
+function reset(context: Context, { expected, ranges, revision, map }: Step<"reset">): Changed {
+  const { view, sink, state } = context;
+  if (expected !== fingerprintOf(state)) return null;
+  const floor = toRevision(advancePast(context, revision));
+  sink.compact(floor);
+  return {
+    ...firstShardState(state.shard, map),
+    ...reassign(state, ranges, floor),
+    floor,
+    splitAt: floor,
+    shardedAt: state.shardedAt,
+    adopted: state.adopted,
+    // No late step of an earlier move may apply.
+    begun: map.version,
+    decided: { move: map.version, until: null, atMs: view.timestampMs },
+  };
 }
 
 function begin({ state }: Context, { move }: Step<"begin">): Changed {

@@ -14,8 +14,14 @@ export interface RestoredShards {
   readonly incomplete: readonly Interval[];
 }
 
-/** @param states of all shards, by number */
-export function restoreShards(states: readonly ShardState[]): RestoredShards {
+/**
+ * @param states of all shards, by number
+ * @param intact the shards that have lost nothing and still serve, so they keep what they own
+ */
+export function restoreShards(
+  states: readonly ShardState[],
+  intact: readonly number[] = [],
+): RestoredShards {
   const tenures: Tenure[] = [];
   let unowned: readonly Interval[] = [ALL_KEYS];
   const assign = (source: number, range: Interval, restsUntilMs = 0): void => {
@@ -23,6 +29,7 @@ export function restoreShards(states: readonly ShardState[]): RestoredShards {
       tenures.push({ ...part, since: 0, source, restsUntilMs });
     unowned = subtract(unowned, range);
   };
+  for (const shard of intact) for (const one of states[shard]?.owned ?? []) assign(shard, one);
   // A later tenure began with all writes of the earlier ones.
   const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
   for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
@@ -37,6 +44,30 @@ export function restoreShards(states: readonly ShardState[]): RestoredShards {
     return { ...firstShardState(shard, map), owned, garbage, splitAt, shardedAt };
   };
   return { states: states.map(restore), incomplete };
+}
+
+/** Changes with everything that `restoreShards` decides by. */
+export function fingerprintOf(state: ShardState): string {
+  const { map, begun, adopted, incoming, decided, garbage, floor } = state;
+  const purges = garbage.filter(({ move }) => move > 0).map(({ start }) => start);
+  return JSON.stringify([map.version, begun, adopted, !incoming, decided.move, floor, purges]);
+}
+
+/**
+ * The tenures and the garbage of a running shard that is to own exactly `ranges`.
+ * @param since where the tenures of the ranges that it gains begin
+ */
+export function reassign(
+  state: ShardState,
+  ranges: readonly Interval[],
+  since: number,
+): Pick<ShardState, "owned" | "garbage"> {
+  const kept = ranges.flatMap((range) => clip(state.owned, range));
+  const gained = kept
+    .reduce<readonly Interval[]>(subtract, ranges)
+    .map((range) => ({ ...range, since, source: state.shard, restsUntilMs: 0 }));
+  const garbage = ranges.reduce(subtract, storedRanges(state));
+  return { owned: [...kept, ...gained].sort(byStart), garbage };
 }
 
 /** A source still has a released range until its purge begins, which follows the adoption. */

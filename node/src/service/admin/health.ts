@@ -2,7 +2,9 @@
  * The liveness, readiness and startup probes, on both the client port and the metrics port.
  * Liveness must never depend on a quorum, or one partition would restart the whole cluster.
  */
+
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
+import type { ShardAccess } from "../gate.ts";
 import type { AdminPort } from "./port.ts";
 
 const healthPaths = ["/livez", "/readyz", "/startupz"] as const;
@@ -39,13 +41,15 @@ function findStartup(node: AdminPort): Finding {
   return { ok, body: { ok, node: node.name }, checks };
 }
 
-function findReadiness(node: AdminPort): Finding {
+function findReadiness(node: AdminPort, isDetached: boolean): Finding {
   const phase = node.phase();
   const status = node.replica()?.status() ?? null;
   const leader =
     status?.raft.configuration.members.find(({ id }) => id === status.raft.leader) ?? null;
   const notReady = status?.notReadyReason ?? node.dataError() ?? "this node has no replica yet";
-  const ready = phase === "serving" && status?.ready === true;
+  const works = phase === "serving" && status?.ready === true;
+  const ready = works && !isDetached;
+  const detached = "this node's shard isn't part of a store";
   const hasIdentity = node.identity() !== null;
   const checks = [
     check("identity", hasIdentity, hasIdentity ? "known" : "none: waiting for bootstrap or join"),
@@ -53,6 +57,7 @@ function findReadiness(node: AdminPort): Finding {
     check("leader", leader !== null, leader === null ? "unknown" : leader.name),
     check("linearizableRead", status?.ready === true, notReady),
     check("integrity", phase !== "corrupt" && status?.corrupt !== true, ""),
+    ...(isDetached ? [check("shard", false, detached)] : []),
   ];
   const body: Readiness = {
     ready,
@@ -60,7 +65,9 @@ function findReadiness(node: AdminPort): Finding {
     role: status?.raft.role ?? null,
     phase,
     leader: leader === null ? null : { name: leader.name, clientAddress: leader.clientAddress },
+    ...(works && isDetached ? { detached: true } : {}),
     reasons: [
+      ...(isDetached ? [detached] : []),
       ...(phase === "serving" ? [] : [`this node is ${phase}`]),
       ...(status?.ready === true || notReady === "" ? [] : [notReady]),
     ],
@@ -68,7 +75,7 @@ function findReadiness(node: AdminPort): Finding {
   return { ok: ready, body, checks };
 }
 
-const finders: Readonly<Record<HealthPath, (node: AdminPort) => Finding>> = {
+const finders: Readonly<Record<HealthPath, (node: AdminPort, isDetached: boolean) => Finding>> = {
   "/livez": findLiveness,
   "/readyz": findReadiness,
   "/startupz": findStartup,
@@ -84,14 +91,17 @@ export interface HealthResponse {
 /** Runs the probes. They need no token and don't contact other members. */
 export class Health {
   readonly #node: AdminPort;
+  readonly #shards: ShardAccess | undefined;
 
-  constructor(node: AdminPort) {
+  constructor(node: AdminPort, shards?: ShardAccess) {
+    this.#shards = shards;
     this.#node = node;
   }
 
   /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
-    const { ok, body, checks } = finders[path](this.#node);
+    const isDetached = this.#shards?.current()?.topology.isDetached === true;
+    const { ok, body, checks } = finders[path](this.#node, isDetached);
     return {
       status: ok ? 200 : 503,
       body: JSON.stringify(verbose ? { ...body, checks } : body),

@@ -1,4 +1,6 @@
 /** The administration of shards. shards/admin.ts checks and executes the changes. */
+
+import type { RecoverShardsRequest } from "@kvcluster/protocol";
 import {
   type JsonKey,
   type KeyBounds,
@@ -23,6 +25,7 @@ import {
   partitionOf,
   toBound,
 } from "../../kv/index.ts";
+import type { DryRunClient } from "../../shards/index.ts";
 import {
   findHotspots,
   hasNewPrefixes,
@@ -53,10 +56,11 @@ export class Sharding {
 
   /** Describes the shards. It also works while some are down, and on an unsharded store. */
   async status(caller: Caller): Promise<ShardsResponse> {
-    const topology = this.#gate.shardsForAdmin(caller)?.topology;
-    if (topology === undefined) return this.#unsharded(caller);
-    await refresh(topology, [topology.home]);
-    if (topology.map.version === 0) return this.#unsharded(caller);
+    const router = this.#gate.shardsForAdmin(caller);
+    if (router === null) return this.#unsharded(caller);
+    const { topology, dryRun } = router;
+    const confirmed = await refresh(topology, [topology.home]);
+    if (topology.map.version === 0) return { ...this.#unsharded(caller), confirmed };
     // The ranges are read after the map, so they include every move that it reports as ended.
     const { map, shards } = topology;
     await refresh(topology, shards);
@@ -66,6 +70,9 @@ export class Sharding {
     const hotspots = isComplete ? findHotspots({ map, surveys, nowMs: Date.now() }) : [];
     return {
       version: map.version,
+      confirmed,
+      retainMs: map.retainMs,
+      dryRun: topology.isSharded ? [] : dryRun.clients(map.prefixes).map(toDryRunClient),
       prefixes: map.prefixes.map(toText),
       pendingPrefixes: hasNewPrefixes(map) ? map.wantedPrefixes.map(toText) : null,
       balance: map.balances,
@@ -123,6 +130,14 @@ export class Sharding {
     );
   }
 
+  /** Replaces lost shards with salvaged clusters. Repeating a request changes nothing. */
+  recover(caller: Caller, { shards }: RecoverShardsRequest): Promise<ShardsResponse> {
+    const about = { clusterIds: shards.map(({ clusterId }) => clusterId) };
+    return this.#change(caller, { action: "recoverShards", about }, ({ admin }) =>
+      admin.recover(shards, caller.deadlineMs),
+    );
+  }
+
   /** Starts to move a prefix. It has arrived, or was canceled, when `requested` is null again. */
   move(caller: Caller, { prefix, shard }: MoveRequest): Promise<ShardsResponse> {
     return this.#change(caller, { action: "moveRange", about: { prefix, shard } }, ({ admin }) =>
@@ -165,6 +180,9 @@ export class Sharding {
     const health = { available: leader !== null, leader, revision, freeBytes: 0 };
     return {
       version: 0,
+      confirmed: false,
+      retainMs: SHARD_RETAIN_MS_DEFAULT,
+      dryRun: [],
       prefixes: [],
       pendingPrefixes: null,
       balance: false,
@@ -206,9 +224,15 @@ export function shardingStats(shards: Shards | null): ShardingStats | null {
   };
 }
 
-async function refresh(topology: Topology, shards: Topology["shards"]): Promise<void> {
+/** Passes a read barrier on each shard, and reports whether all have responded. */
+async function refresh(topology: Topology, shards: Topology["shards"]): Promise<boolean> {
   const deadline = topology.deadline(REFRESH_MS);
-  await Promise.all(shards.map((one) => one.readBarrier(deadline).catch(tolerate)));
+  const barriers = shards.map((one) => one.readBarrier(deadline).then(() => true, tolerate));
+  return !(await Promise.all(barriers)).includes(null);
+}
+
+function toDryRunClient({ lastSeenMs, ...client }: DryRunClient): ShardsResponse["dryRun"][number] {
+  return { ...client, lastSeen: new Date(lastSeenMs).toISOString() };
 }
 
 function nameOf(partition: Partition): JsonKey | null {

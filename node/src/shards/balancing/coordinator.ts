@@ -2,6 +2,7 @@
  * Runs on the leader of shard 0. It starts one move at a time, notes its end, and removes drained
  * shards. Each decision is a compare-and-swap of the map, so a deposed leader's has no effect.
  */
+
 import {
   ALL_KEYS,
   covers,
@@ -14,6 +15,7 @@ import {
 import { CANCELED_BY_ADMIN } from "../admin.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
+import type { ShardClient } from "../rpc/shard-client.ts";
 import { BACKGROUND_MS, tolerate } from "../tasks.ts";
 import {
   type BalanceFacts,
@@ -48,6 +50,10 @@ export function hasNewPrefixes({ prefixes, wantedPrefixes }: ShardMap): boolean 
   return JSON.stringify(prefixes) !== JSON.stringify(wantedPrefixes);
 }
 
+function hasFormerHome(shard: ShardClient, home: ShardClient): boolean {
+  return (stateOf(shard).map.shards[0] ?? home).clusterId !== home.clusterId;
+}
+
 function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember[]): boolean {
   const isSame = ({ name, peerAddress }: ShardMember, at: number): boolean =>
     name === other[at]?.name && peerAddress === other[at].peerAddress;
@@ -77,7 +83,10 @@ export class Coordinator {
 
   /** Takes one step, and reports whether it has changed the map. */
   async step(): Promise<boolean> {
-    const { map, home } = this.#topology;
+    const { map, home, shards } = this.#topology;
+    // After a recovery of shard 0, the others can't find it by themselves.
+    const stray = shards.find((one) => one.leader !== null && hasFormerHome(one, home));
+    await stray?.step({ type: "configure", shard: stray.number, map });
     const change =
       this.#followMembers(map) ??
       (map.move === null ? await this.#plan(map) : this.#finish(map, map.move));

@@ -2,6 +2,7 @@
  * The `ReplicaPort` of one request in a sharded store. It makes the shards that own the request's
  * keys look like one replica, so the service above it doesn't know about shards or moves.
  */
+
 import {
   acceptsWrites,
   type Command,
@@ -47,6 +48,7 @@ import {
 import type { ShardsSetup } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { type Deadline, READ_MS, tolerate } from "../tasks.ts";
+import type { DryRun } from "./dry-run.ts";
 import type { ShardedLeases } from "./leases.ts";
 import { first, type Reads } from "./reads.ts";
 import { SplitWrite } from "./split-write.ts";
@@ -57,6 +59,7 @@ export interface Router {
   readonly topology: Topology;
   readonly reads: Reads;
   readonly leases: ShardedLeases;
+  readonly dryRun: DryRun;
 }
 
 export interface RoutedRequest {
@@ -66,6 +69,8 @@ export interface RoutedRequest {
   readonly access: "read" | "atomicRead" | "write" | "splitWrite";
   /** The client whose disk allowance its proposals count against. */
   readonly writer: ClientIdentity | null;
+  /** Who sent it, for the dry run. */
+  readonly client?: Pick<ClientIdentity, "subject" | "issuer"> | null;
 }
 
 /** A partition's name, for messages. */
@@ -261,21 +266,20 @@ export class RoutedReplica implements ReplicaPort {
     const { map, isSharded } = this.#topology;
     const [head] = this.#intervals;
     if (map === this.#map || head === undefined) return;
-    const { access, ranges } = this.#request;
+    const { access, ranges, client } = this.#request;
     const isKey = ranges.length === 1 && ranges[0]?.end === null;
     const intervals = isKey ? this.#intervals : this.#intervals.filter(hasKeys);
-    const isAtomic = !isKey && isSharded && access !== "read" && access !== "splitWrite";
+    const isAtomic = !isKey && access !== "read" && access !== "splitWrite";
     const crossing = isAtomic ? findCrossing(map.prefixes, intervals) : null;
     if (crossing !== null) {
       const names = crossing.map(describePartition).join(" and ");
-      throw new ReplicaError(
-        "CROSS_PARTITION",
-        `the request must be atomic, but touches several partitions: ${names}`,
-      );
+      const detail = `the request must be atomic, but touches several partitions: ${names}`;
+      if (isSharded) throw new ReplicaError("CROSS_PARTITION", detail);
+      if (client != null) this.#router.dryRun.note(map.prefixes, client, names);
     }
     const [one = keyInterval(head.start)] = intervals;
     // Other partitions lie between the keys of the default one.
-    const isScattered = isAtomic && partitionOf(map.prefixes, one.start).isDefault;
+    const isScattered = isSharded && isAtomic && partitionOf(map.prefixes, one.start).isDefault;
     this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
     this.#map = map;
   }

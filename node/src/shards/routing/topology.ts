@@ -81,6 +81,11 @@ export class Topology {
     return this.shards.length > 1;
   }
 
+  /** The map doesn't name this node's cluster: it's new, removed or salvaged. */
+  get isDetached(): boolean {
+    return !this.shards.includes(this.own);
+  }
+
   /** Shard 0. @throws ReplicaError NOT_BOOTSTRAPPED */
   get home(): ShardClient {
     const [home] = this.shards;

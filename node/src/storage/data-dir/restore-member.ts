@@ -3,7 +3,7 @@
  * member (like `etcdutl snapshot restore`). The member directory is renamed into place at the end,
  * so an interrupted restore leaves a blank node and can be repeated.
  */
-import { type Revision, TAG_KEY, toRevision } from "../../kv/index.ts";
+import { isSharded, type Revision, type ShardState, TAG_KEY, toRevision } from "../../kv/index.ts";
 import { checkState, forceNewCluster, SnapshotImport } from "../../mvcc/index.ts";
 import { type LogIndex, type Member, toClusterId, toNodeId } from "../../raft/index.ts";
 import type { Identity, StateSummary } from "../../replica/index.ts";
@@ -58,7 +58,7 @@ export async function restoreMember(
         : await fromMember(path, request, source.member);
     const { appliedIndex, appliedTerm, keys, revision } = state;
     const { incarnation, name, log } = request;
-    const { sharding } = state.settings;
+    const sharding = source.type === "backup" ? state.settings.sharding : undefined;
     const clusterId = toClusterId((sharding?.map.shards[sharding.shard] ?? request).clusterId);
     const identity = { clusterId, nodeId: toNodeId(appliedIndex), incarnation, name };
     request.beforeCommit();
@@ -108,15 +108,32 @@ function fromMember(
 ): Promise<RestoredState> {
   return member.salvage(path, async (engine, salvaged) => {
     const summary = await checkState(engine, request.onValue);
-    return { state: found(engine, request, summary), salvaged };
+    const sharding = salvageShard(summary, request);
+    return { state: found(engine, request, { ...summary, sharding }), salvaged };
   });
 }
 
-function found(engine: RocksEngine, request: RestoreRequest, old: StateSummary): StateSummary {
+/**
+ * One shard among several keeps the map with its former ID, so it serves none of its keys until the
+ * store takes it back (shards/recovery.ts). A lease may have keys outside the span that it knows.
+ */
+function salvageShard(
+  { settings: { sharding }, appliedIndex }: StateSummary,
+  request: RestoreRequest,
+): ShardState | undefined {
+  if (sharding === undefined || !isSharded(sharding)) return restoreOnlyShard(sharding, request);
+  return { ...sharding, shardedAt: appliedIndex };
+}
+
+function found(
+  engine: RocksEngine,
+  request: RestoreRequest,
+  old: StateSummary & { readonly sharding: ShardState | undefined },
+): StateSummary {
   return forceNewCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
     revision: toRevision(request.revisionAfter(old.revision)),
-    sharding: restoreOnlyShard(old.settings.sharding, request),
+    sharding: old.sharding,
   });
 }
 
@@ -141,7 +158,10 @@ async function importState(
   }
   const summary = state.finish();
   if (summary === null) throw new BackupError("the backup's snapshot is incomplete");
-  if (chosen === undefined) return { state: found(engine, request, summary) };
+  if (chosen === undefined) {
+    const sharding = restoreOnlyShard(summary.settings.sharding, request);
+    return { state: found(engine, request, { ...summary, sharding }) };
+  }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
   // After a salvage, a lease may have keys outside the span that shard 0 knows.
   const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };

@@ -11,7 +11,7 @@ import type { BootstrapRequest } from "./bootstrap.ts";
 /** Which shard of a sharded backup to restore. */
 export interface ShardChoice {
   readonly shard: number;
-  /** The node that each shard is restored on, by shard number. */
+  /** The node that each shard is restored on, by shard number. There may be more. */
   readonly firstMembers: readonly ShardMember[];
   /** Identifies the restore. */
   readonly timeMs: number;
@@ -28,16 +28,16 @@ export function chooseShard(
   revision: number,
 ): ShardState | undefined {
   const count = shards?.states.length ?? 1;
+  if (shards === null && (choice?.shard ?? 0) === 0) return undefined;
   if (choice === undefined) {
-    if (shards === null) return undefined;
     throw new BackupError(
       `the backup has ${count} shards, and can't be restored into one cluster: restore each ` +
-        "shard with --shards and --restore-time (docs/operations/backup.md)",
+        "shard with --shards and --restore-time, or set spec.sharding (docs/operations/backup.md)",
     );
   }
   const { shard, firstMembers, timeMs } = choice;
   const state = shards?.states[shard];
-  if (state === undefined || count !== firstMembers.length) {
+  if (state === undefined || count > firstMembers.length) {
     const found = shards === null ? "isn't sharded" : `has ${count} shards`;
     throw new BackupError(`the backup ${found}, but --shards names ${firstMembers.length}`);
   }

@@ -115,9 +115,13 @@ export const clusterRoutes: readonly Route[] = [
     mutates: false,
     schema: {
       summary: "Get this node's view of the cluster",
+      querystring: { linearizable: Type.Boolean({ description: "First pass a read barrier" }) },
       response: { 200: clusterStatusSchema },
     },
-    handler: async ({ caller, service }) => jsonResponse(service.cluster.status(caller)),
+    handler: async ({ caller, service, query }) => {
+      if (query.linearizable === true) await service.gate.newestPositionFor(caller);
+      return jsonResponse(service.cluster.status(caller));
+    },
   }),
   route({
     method: "POST",

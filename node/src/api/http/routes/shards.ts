@@ -2,6 +2,7 @@
 import {
   keyLocationSchema,
   moveRequestSchema,
+  recoverShardsRequestSchema,
   shardingRequestSchema,
   shardsResponseSchema,
 } from "@kvcluster/protocol";
@@ -46,6 +47,19 @@ export const shardRoutes: readonly Route[] = [
     },
     handler: async ({ caller, service, body }) =>
       jsonResponse(await service.sharding.configure(caller, body)),
+  }),
+  route({
+    method: "POST",
+    url: "/v1/shards/recover",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Replace lost shards with salvaged clusters. This compacts the store",
+      body: recoverShardsRequestSchema,
+      response,
+    },
+    handler: async ({ caller, service, body }) =>
+      jsonResponse(await service.sharding.recover(caller, body)),
   }),
   route({
     method: "POST",

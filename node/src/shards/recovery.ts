@@ -1,0 +1,111 @@
+/**
+ * Puts salvaged clusters in the place of shards that have lost their quorum, while the other shards
+ * keep serving (docs/internals/sharding.md).
+ *
+ * A salvaged cluster serves none of its keys until the map names it. Its survivor may have missed
+ * moves, so every shard is first reset to tenures that give each key one owner. Each reset and the
+ * change of the map is a compare-and-swap, so an interrupted recovery can be repeated.
+ */
+import {
+  fingerprintOf,
+  type Interval,
+  newestMap,
+  restoreShards,
+  type ShardEntry,
+  type ShardMap,
+  type ShardState,
+  type ShardStep,
+} from "../kv/index.ts";
+import { ReplicaError } from "../replica/index.ts";
+import { highestRevision, stateOf } from "./routing/topology.ts";
+import type { ShardClient } from "./rpc/shard-client.ts";
+import type { Deadline } from "./tasks.ts";
+
+/** Nodes may have seen maps of a lost shard 0 that no survivor has. The new one must be newer. */
+const VERSION_GAP = 1_000_000;
+
+export interface Candidate extends Omit<ShardEntry, "phase"> {
+  readonly state: ShardState;
+}
+
+export interface RecoveryPlan {
+  /** The numbers of the shards that get a new cluster. */
+  readonly replaced: readonly number[];
+  /** In order. The last one changes the map. */
+  readonly steps: readonly { readonly shard: number; readonly step: ShardStep }[];
+  /** No shard has a complete copy of these ranges. */
+  readonly incomplete: readonly Interval[];
+}
+
+function conflict(detail: string): ReplicaError {
+  return new ReplicaError("SHARDING_CONFLICT", detail);
+}
+
+/**
+ * Pure.
+ * @param candidates by shard number, with states of one moment. Any beyond the map are ignored.
+ * @param revision higher than that of every shard
+ * @throws ReplicaError SHARDING_CONFLICT
+ */
+export function planRecovery(candidates: readonly Candidate[], revision: number): RecoveryPlan {
+  const before = newestMap(candidates.map(({ state }) => state.map));
+  const shards = before.shards.map(({ phase }, number) => {
+    const candidate = candidates[number];
+    if (candidate === undefined) throw conflict(`shard ${number} is missing: name all shards`);
+    return { ...candidate, phase, number };
+  });
+  const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
+  if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
+  const intact = shards.filter(({ number }) => !replaced.includes(number));
+  if (intact.some(({ state }) => state.incoming && !replaced.includes(state.incoming.move.from))) {
+    throw conflict("a range is moving between two other shards: try again when it has arrived");
+  }
+  const { states, incomplete } = restoreShards(
+    shards.map(({ state }) => state),
+    intact.map(({ number }) => number),
+  );
+  const restored = states[0]?.map ?? before;
+  const version = restored.version + (replaced.includes(0) ? VERSION_GAP : 0);
+  // Intact shards come first, because only their tenures can change meanwhile. A replaced shard 0
+  // comes last: the others would copy its newer map.
+  const resets = [...new Set([...intact, ...shards.toReversed()])].map(({ number, state }) => {
+    const ranges = (states[number]?.owned ?? []).map(({ start, end }) => ({ start, end }));
+    const map = number === 0 ? { ...restored, version } : restored;
+    const step = { type: "reset", expected: fingerprintOf(state), ranges, revision, map } as const;
+    return { shard: number, step };
+  });
+  const entries = shards.map(({ clusterId, members, phase }) => ({ clusterId, members, phase }));
+  const next = { ...restored, shards: entries, version: version + 1 };
+  const publish = { shard: 0, step: { type: "configure", shard: 0, map: next } } as const;
+  return { replaced, steps: [...resets, publish], incomplete };
+}
+
+/** A salvaged cluster's own map still names the cluster that it came from. */
+function isReplacement(
+  map: ShardMap,
+  { number, clusterId, state }: Candidate & { readonly number: number },
+): boolean {
+  const current = map.shards[number]?.clusterId;
+  if (clusterId === current) return false;
+  if (state.shard === number && state.map.shards[number]?.clusterId === current) return true;
+  throw conflict(`cluster ${clusterId} wasn't salvaged from shard ${number} (cluster ${current})`);
+}
+
+/** Reads the states twice. If none has changed in between, they're of one moment. */
+export async function readPlan(
+  shards: readonly ShardClient[],
+  deadline: Deadline,
+): Promise<RecoveryPlan> {
+  const read = async (): Promise<string> => {
+    await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
+    return JSON.stringify(shards.map(stateOf).map(fingerprintOf));
+  };
+  const first = await read();
+  if (first !== (await read())) throw conflict("a range is moving: try again");
+  const candidates = shards.map((shard) => ({
+    clusterId: shard.clusterId,
+    members: shard.report?.members ?? shard.links.map(({ address }) => address),
+    state: stateOf(shard),
+  }));
+  return planRecovery(candidates, highestRevision(shards) + 1);
+}
