@@ -32,6 +32,12 @@ spec:
         - name: Version
           type: string
           jsonPath: .status.currentVersion
+        - name: Shards
+          type: string
+          jsonPath: .status.sharding.ready
+        - name: Move
+          type: string
+          jsonPath: .status.sharding.move.summary
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -49,6 +55,12 @@ spec:
             - rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,50}[a-z0-9])?$')
               message: "metadata.name must be at most 52 lower-case letters, digits and '-', beginning with a
                 letter and ending with a letter or digit: pods and Services are named after it"
+            - rule: "!has(self.spec.sharding) || size(self.metadata.name) <= 48"
+              message: "spec.sharding needs a name of at most 48 characters, because shards are named NAME-s15:
+                restore a backup into a KVCluster with a shorter name"
+            - rule: "!has(self.spec.shardOf) || self.metadata.name == self.spec.shardOf.name + '-s' +
+                string(self.spec.shardOf.number)"
+              message: "only the operator sets spec.shardOf: set spec.sharding on the parent instead"
             - rule: "!self.metadata.name.endsWith('-peers')"
               message: "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster would
                 have the same name"
@@ -76,6 +88,10 @@ spec:
                     Service, or set service.allowPlainHttp to true"
                 - rule: "!has(self.etcd.clientCaCerts) || !has(self.tls.mode) || self.tls.mode != 'Disabled'"
                   message: "etcd.clientCaCerts needs TLS: set another tls.mode"
+                - rule: "!has(self.shardOf) || !has(self.sharding)"
+                  message: "a shard can't have shards: change spec.sharding of its parent instead"
+                - rule: has(self.shardOf) == has(oldSelf.shardOf)
+                  message: "shardOf can't be added or removed: change spec.sharding of the parent instead"
               properties:
                 operatorClass:
                   type: string
@@ -85,7 +101,7 @@ spec:
                   maxLength: 253
                 replicas:
                   type: integer
-                  description: Number of nodes, preferably odd. 0 stops the nodes and keeps their data.
+                  description: Nodes of each shard, preferably odd. 0 stops them and keeps their data.
                   minimum: 0
                   maximum: 9
                   default: 3
@@ -106,6 +122,98 @@ spec:
                     - IfNotPresent
                     - Always
                     - Never
+                sharding:
+                  type: object
+                  description: Spreads the keys over several Raft groups behind the same Service. Adding this field
+                    rolls the pods. Removing it moves all data to shard 0 first.
+                  properties:
+                    shards:
+                      type: integer
+                      description: "Number of shards, each with `replicas` nodes. A change moves the data. 1 is a dry run:
+                        `status.sharding.dryRun` lists the clients that more shards would reject."
+                      minimum: 1
+                      maximum: 16
+                      default: 1
+                      format: int32
+                    prefixes:
+                      type: array
+                      description: Each directory or key directly below one of these is a partition. A transaction must
+                        stay within one partition. All other keys stay on shard 0.
+                      maxItems: 32
+                      default: []
+                      x-kubernetes-list-type: set
+                      x-kubernetes-validations:
+                        - rule: size(self) > 0
+                          message: name at least one prefix, such as users/, or "" for all top-level directories
+                        - rule: self.all(p, size(p) == 0 || !self.exists(q, p != q && p.startsWith(q)) || p.substring(0,
+                            p.substring(0, size(p) - 1).lastIndexOf('/') + 1) in self)
+                          message: "a prefix within another would cut a partition: also name each directory in between, such
+                            as a/b/ for a/ and a/b/c/"
+                      items:
+                        type: string
+                        description: A prefix, such as `users/`.
+                        minLength: 0
+                        maxLength: 128
+                        x-kubernetes-validations:
+                          - rule: self == '' || self.endsWith('/')
+                            message: must end with '/', such as users/, or be "" for all top-level directories
+                    balance:
+                      type: boolean
+                      description: Whether ranges move by themselves to even out size and load.
+                      default: true
+                    retainSeconds:
+                      type: integer
+                      description: How long a drained shard serves its history before it is deleted. Seconds.
+                      minimum: 10
+                      maximum: 86400
+                      default: 600
+                      format: int32
+                shardOf:
+                  type: object
+                  description: "Set by the operator on the KVCluster of each further shard. Edit the parent instead:
+                    changes to a shard have no effect, and are reverted."
+                  x-kubernetes-validations:
+                    - rule: self.name == oldSelf.name && self.number == oldSelf.number
+                      message: "name and number are immutable: change spec.sharding of the parent instead"
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the parent.
+                      minLength: 1
+                      maxLength: 253
+                      x-kubernetes-validations:
+                        - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                          message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and
+                            ending with a letter or digit"
+                    uid:
+                      type: string
+                      description: UID of the parent, which owns this shard's objects.
+                      minLength: 1
+                      maxLength: 64
+                    number:
+                      type: integer
+                      description: Number of this shard.
+                      minimum: 1
+                      maximum: 15
+                      format: int32
+                    joined:
+                      type: boolean
+                      description: The store has this shard, so it must never start empty again.
+                      default: false
+                    restoreTime:
+                      type: string
+                      description: Identifies the restore of all shards.
+                      minLength: 1
+                      maxLength: 64
+                    restartedAt:
+                      type: string
+                      description: The parent's last `kubectl rollout restart`.
+                      minLength: 1
+                      maxLength: 64
+                  required:
+                    - name
+                    - uid
+                    - number
                 bootstrap:
                   type: object
                   description: Used only when the store is created. Immutable afterwards.
@@ -226,7 +334,7 @@ spec:
                             - Retain
                             - Delete
                         whenScaled:
-                          description: The volume claim of a member that a scale-down removed.
+                          description: The volume claims of members and shards that a scale-down removed.
                           default: Delete
                           type: string
                           enum:
@@ -1780,6 +1888,160 @@ spec:
                   type: string
                   description: Time of the last `kubectl rollout restart`. A recreated StatefulSet keeps it.
                   maxLength: 64
+                sharding:
+                  type: object
+                  description: Set on the parent of a sharded store. Its other fields describe shard 0.
+                  properties:
+                    ready:
+                      type: string
+                      description: "`AVAILABLE/DESIRED` shards, for display."
+                      maxLength: 253
+                    mapVersion:
+                      type: integer
+                      description: Latest version of the store's shard map that the operator has seen.
+                      minimum: 0
+                      format: int64
+                    shards:
+                      type: array
+                      description: All shards.
+                      maxItems: 16
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      items:
+                        type: object
+                        properties:
+                          number:
+                            type: integer
+                            description: Number of the shard.
+                            minimum: 0
+                            format: int64
+                          name:
+                            type: string
+                            description: Name of its KVCluster and StatefulSet.
+                            maxLength: 253
+                          state:
+                            description: "`Starting` and `Removing` shards aren't part of the store."
+                            type: string
+                            enum:
+                              - Starting
+                              - Filling
+                              - Active
+                              - Draining
+                              - Removing
+                          available:
+                            type: boolean
+                            description: Whether it serves its keys.
+                          ranges:
+                            type: integer
+                            description: Key ranges that it owns.
+                            minimum: 0
+                            format: int64
+                          size:
+                            type: string
+                            description: Estimated size of its keys and values, such as `910Mi`.
+                            maxLength: 253
+                          leaderNode:
+                            type: string
+                            description: Kubernetes node of its leader.
+                            maxLength: 253
+                        required:
+                          - number
+                          - name
+                          - state
+                          - available
+                    move:
+                      type: object
+                      description: The range that is moving.
+                      properties:
+                        from:
+                          type: integer
+                          description: Number of the source.
+                          minimum: 0
+                          format: int64
+                        to:
+                          type: integer
+                          description: Number of the target.
+                          minimum: 0
+                          format: int64
+                        phase:
+                          type: string
+                          description: "`copying`, `switching`, `purging` or `canceling`."
+                          maxLength: 253
+                        percent:
+                          type: integer
+                          description: Part of the range that is copied.
+                          minimum: 0
+                          format: int64
+                        summary:
+                          type: string
+                          description: The same, for display.
+                          maxLength: 253
+                      required:
+                        - from
+                        - to
+                        - phase
+                        - percent
+                        - summary
+                    dryRun:
+                      type: object
+                      description: Set while the nodes check requests, with prefixes and one shard.
+                      properties:
+                        prefixes:
+                          type: array
+                          description: The prefixes under test.
+                          maxItems: 64
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: A prefix.
+                            maxLength: 256
+                        clients:
+                          type: array
+                          description: Clients whose requests would have failed, within the last seven days.
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            properties:
+                              subject:
+                                type: string
+                                description: "`sub` of its token."
+                                maxLength: 253
+                              issuer:
+                                type: string
+                                description: "`iss` of its token."
+                                maxLength: 253
+                              partitions:
+                                type: string
+                                description: Two partitions that its latest such request touched.
+                                maxLength: 512
+                              lastSeen:
+                                type: string
+                                description: Time of that request, to the minute.
+                                maxLength: 253
+                            required:
+                              - subject
+                              - issuer
+                              - partitions
+                              - lastSeen
+                      required:
+                        - prefixes
+                        - clients
+                    unrestored:
+                      type: array
+                      description: Shards that are still to be restored, if the backup has them.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: integer
+                        description: Number of a shard.
+                        minimum: 0
+                        format: int64
+                  required:
+                    - ready
+                    - mapVersion
+                    - shards
                 tls:
                   type: object
                   description: Encryption between clients and nodes.

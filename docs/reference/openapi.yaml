@@ -2418,6 +2418,9 @@ components:
                 clientAddress:
                   type: string
             - type: "null"
+        detached:
+          type: boolean
+          description: The node works, but its shard isn't part of a store
         reasons:
           type: array
           items:
@@ -3434,6 +3437,12 @@ paths:
       description: Requires the verb `admin`.
       parameters:
         - schema:
+            type: boolean
+          in: query
+          name: linearizable
+          required: false
+          description: First pass a read barrier
+        - schema:
             type: integer
             minimum: 1
           in: query
@@ -4357,6 +4366,9 @@ paths:
                 type: object
                 required:
                   - version
+                  - confirmed
+                  - retainMs
+                  - dryRun
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -4371,6 +4383,33 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                  confirmed:
+                    type: boolean
+                  retainMs:
+                    type: integer
+                    minimum: 0
+                  dryRun:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - subject
+                        - issuer
+                        - requests
+                        - partitions
+                        - lastSeen
+                      properties:
+                        subject:
+                          type: string
+                        issuer:
+                          type: string
+                        requests:
+                          type: integer
+                          minimum: 0
+                        partitions:
+                          type: string
+                        lastSeen:
+                          type: string
                   prefixes:
                     type: array
                     items:
@@ -4781,6 +4820,9 @@ paths:
                 type: object
                 required:
                   - version
+                  - confirmed
+                  - retainMs
+                  - dryRun
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -4795,6 +4837,33 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                  confirmed:
+                    type: boolean
+                  retainMs:
+                    type: integer
+                    minimum: 0
+                  dryRun:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - subject
+                        - issuer
+                        - requests
+                        - partitions
+                        - lastSeen
+                      properties:
+                        subject:
+                          type: string
+                        issuer:
+                          type: string
+                        requests:
+                          type: integer
+                          minimum: 0
+                        partitions:
+                          type: string
+                        lastSeen:
+                          type: string
                   prefixes:
                     type: array
                     items:
@@ -5169,6 +5238,448 @@ paths:
             application/problem+json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /v1/shards/recover:
+    post:
+      operationId: postV1ShardsRecover
+      summary: Replace lost shards with salvaged clusters. This compacts the store
+      description: Requires the verb `admin`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required:
+                - shards
+              properties:
+                shards:
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - clusterId
+                      - members
+                    properties:
+                      clusterId:
+                        type: string
+                        pattern: ^[0-9a-f]{32}$
+                      members:
+                        type: array
+                        items:
+                          type: object
+                          required:
+                            - name
+                            - peerAddress
+                          properties:
+                            name:
+                              type: string
+                              minLength: 1
+                              maxLength: 300
+                            peerAddress:
+                              type: string
+                              minLength: 1
+                              maxLength: 300
+                          additionalProperties: false
+                        minItems: 1
+                        maxItems: 16
+                    additionalProperties: false
+                  minItems: 2
+                  maxItems: 16
+              additionalProperties: false
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - version
+                  - confirmed
+                  - retainMs
+                  - dryRun
+                  - prefixes
+                  - pendingPrefixes
+                  - balance
+                  - settled
+                  - shards
+                  - ranges
+                  - requested
+                  - move
+                  - lastMove
+                  - hotspots
+                properties:
+                  version:
+                    type: integer
+                    minimum: 0
+                  confirmed:
+                    type: boolean
+                  retainMs:
+                    type: integer
+                    minimum: 0
+                  dryRun:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - subject
+                        - issuer
+                        - requests
+                        - partitions
+                        - lastSeen
+                      properties:
+                        subject:
+                          type: string
+                        issuer:
+                          type: string
+                        requests:
+                          type: integer
+                          minimum: 0
+                        partitions:
+                          type: string
+                        lastSeen:
+                          type: string
+                  prefixes:
+                    type: array
+                    items:
+                      type: string
+                  pendingPrefixes:
+                    anyOf:
+                      - type: array
+                        items:
+                          type: string
+                      - type: "null"
+                  balance:
+                    type: boolean
+                  settled:
+                    type: boolean
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - clusterId
+                        - members
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - number
+                        - phase
+                        - available
+                        - leader
+                        - revision
+                        - freeBytes
+                      properties:
+                        clusterId:
+                          type: string
+                          pattern: ^[0-9a-f]{32}$
+                        members:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - peerAddress
+                            properties:
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                              peerAddress:
+                                type: string
+                                minLength: 1
+                                maxLength: 300
+                            additionalProperties: false
+                          minItems: 1
+                          maxItems: 16
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        number:
+                          type: integer
+                          minimum: 0
+                        phase:
+                          enum:
+                            - filling
+                            - active
+                            - draining
+                        available:
+                          type: boolean
+                        leader:
+                          anyOf:
+                            - type: string
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        freeBytes:
+                          type: integer
+                          minimum: 0
+                  ranges:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - start
+                        - end
+                        - keys
+                        - bytes
+                        - requestsPerSecond
+                        - shard
+                      properties:
+                        start:
+                          type: object
+                          properties:
+                            key:
+                              type: string
+                            keyBase64:
+                              type: string
+                        end:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+                        keys:
+                          type: integer
+                          minimum: 0
+                        bytes:
+                          type: integer
+                          minimum: 0
+                        requestsPerSecond:
+                          type: integer
+                          minimum: 0
+                        shard:
+                          type: integer
+                          minimum: 0
+                  requested:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - shard
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          shard:
+                            type: integer
+                            minimum: 0
+                      - type: "null"
+                  move:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  lastMove:
+                    anyOf:
+                      - type: object
+                        required:
+                          - start
+                          - end
+                          - id
+                          - from
+                          - to
+                          - reason
+                          - phase
+                          - copiedBytes
+                          - totalBytes
+                          - startedAt
+                          - cancelReason
+                        properties:
+                          start:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              keyBase64:
+                                type: string
+                          end:
+                            anyOf:
+                              - type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  keyBase64:
+                                    type: string
+                              - type: "null"
+                          id:
+                            type: integer
+                            minimum: 0
+                          from:
+                            type: integer
+                            minimum: 0
+                          to:
+                            type: integer
+                            minimum: 0
+                          reason:
+                            enum:
+                              - manual
+                              - fill
+                              - drain
+                              - gather
+                              - bytes
+                              - requests
+                          phase:
+                            enum:
+                              - copying
+                              - switching
+                              - purging
+                              - canceling
+                              - finished
+                              - canceled
+                          copiedBytes:
+                            type: integer
+                            minimum: 0
+                          totalBytes:
+                            type: integer
+                            minimum: 0
+                          startedAt:
+                            type: string
+                          cancelReason:
+                            type: string
+                      - type: "null"
+                  hotspots:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - kind
+                        - partition
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        kind:
+                          enum:
+                            - hot
+                            - large
+                        partition:
+                          anyOf:
+                            - type: object
+                              properties:
+                                key:
+                                  type: string
+                                keyBase64:
+                                  type: string
+                            - type: "null"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /v1/shards/move:
     post:
       operationId: postV1ShardsMove
@@ -5224,6 +5735,9 @@ paths:
                 type: object
                 required:
                   - version
+                  - confirmed
+                  - retainMs
+                  - dryRun
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -5238,6 +5752,33 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                  confirmed:
+                    type: boolean
+                  retainMs:
+                    type: integer
+                    minimum: 0
+                  dryRun:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - subject
+                        - issuer
+                        - requests
+                        - partitions
+                        - lastSeen
+                      properties:
+                        subject:
+                          type: string
+                        issuer:
+                          type: string
+                        requests:
+                          type: integer
+                          minimum: 0
+                        partitions:
+                          type: string
+                        lastSeen:
+                          type: string
                   prefixes:
                     type: array
                     items:
@@ -5592,6 +6133,9 @@ paths:
                 type: object
                 required:
                   - version
+                  - confirmed
+                  - retainMs
+                  - dryRun
                   - prefixes
                   - pendingPrefixes
                   - balance
@@ -5606,6 +6150,33 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                  confirmed:
+                    type: boolean
+                  retainMs:
+                    type: integer
+                    minimum: 0
+                  dryRun:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - subject
+                        - issuer
+                        - requests
+                        - partitions
+                        - lastSeen
+                      properties:
+                        subject:
+                          type: string
+                        issuer:
+                          type: string
+                        requests:
+                          type: integer
+                          minimum: 0
+                        partitions:
+                          type: string
+                        lastSeen:
+                          type: string
                   prefixes:
                     type: array
                     items:

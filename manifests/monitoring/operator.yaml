@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart bc54107f2b2f0d110ab66d3287c43436
+# chart faa6412b2742ae50d7909dd4874a65df
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

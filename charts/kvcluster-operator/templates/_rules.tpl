@@ -4,10 +4,10 @@ and no other (operator/src/kube makes these calls; tests/kubernetes/api/rights.t
 server-side apply needs patch, and create when there is nothing yet.
 */}}
 {{- define "kvcluster-operator.rules" -}}
-# The desired state. It is never written; status goes through its own subresource.
+# The desired state. Written: only those that it creates for the shards of another one.
 - apiGroups: [kvcluster.io]
   resources: [kvclusters]
-  verbs: [get, list, watch]
+  verbs: [get, list, watch, create, update, delete]
 - apiGroups: [kvcluster.io]
   resources: [kvclusters/status]
   verbs: [patch]
@@ -54,9 +54,10 @@ server-side apply needs patch, and create when there is nothing yet.
 - apiGroups: [""]
   resources: [serviceaccounts]
   verbs: [list, watch, create, patch]
+# Deleted with a shard, like its StatefulSet, headless Service and ConfigMap.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
-  verbs: [list, watch, create, patch]
+  verbs: [list, watch, create, patch, delete]
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [list, watch, create, patch, delete]

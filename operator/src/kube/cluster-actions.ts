@@ -6,15 +6,16 @@ import {
   ACCESS_ANNOTATION,
   type ApplyAction,
   CLUSTER_LABEL,
-  childNames,
   controllerRef,
   type KubeAction,
   type KubeObject,
   type KVCluster,
+  namesOf,
   type OwnerReference,
   patchedMetadata,
   recoveredAnnotations,
   SUPERSEDED_LABEL,
+  storeOf,
 } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import {
@@ -32,6 +33,7 @@ import {
   evictPod,
   patchObject,
   readObject,
+  replaceObject,
   type Target,
   validateObject,
 } from "./client/objects.ts";
@@ -91,10 +93,13 @@ async function change(
   switch (action.type) {
     case "createSecret":
       return await createSecret(connection, cluster, action);
+    case "writeShard":
+      return await writeShard(connection, action);
     case "deleteChild":
+    case "deleteShardObject":
       return await deleteChild(connection, action);
     case "orphanStatefulSet": {
-      const target = named(resources.statefulSet, childNames(cluster.metadata.name).statefulSet);
+      const target = named(resources.statefulSet, namesOf(cluster).statefulSet);
       const { uid, object } = action;
       await validateObject(connection, object);
       return await deleteObject(connection, target, { uid, propagation: "Orphan" });
@@ -136,6 +141,24 @@ async function change(
       return await releaseClaim(connection, named(resources.claim, action.claim), release);
     }
   }
+}
+
+/** An update, because an apply would keep the fields that somebody has added to the spec. */
+async function writeShard(
+  connection: KubeConnection,
+  { object, uid }: ActionOf<"writeShard">,
+): Promise<void> {
+  if (uid === null) {
+    await createObject(connection, object);
+    return;
+  }
+  const { metadata: own, spec } = object;
+  const live = await readObject(connection, { resource: resources.kvCluster, key: own });
+  if (live?.metadata.uid !== uid) throw new KubeError("conflict", `${own.name} was deleted`);
+  const labels = { ...live.metadata.labels, ...own.labels };
+  const annotations = { ...live.metadata.annotations, ...own.annotations };
+  const metadata = { ...live.metadata, ...own, labels, annotations };
+  await replaceObject(connection, { ...live, metadata, spec });
 }
 
 async function markPod(connection: KubeConnection, pod: Target, mark: string): Promise<void> {
@@ -184,7 +207,7 @@ async function releaseClaim(
  */
 async function rejectUnmanaged(
   connection: KubeConnection,
-  { metadata }: KVCluster,
+  cluster: KVCluster,
   object: KubeObject,
 ): Promise<void> {
   const { namespace, name } = object.metadata;
@@ -192,7 +215,8 @@ async function rejectUnmanaged(
   const { objects } = await listObjects(connection, scope);
   const isUnmanaged = objects.some(
     (live) =>
-      !isOwnedBy(live.metadata, metadata.uid) && labelOf(live, CLUSTER_LABEL) !== metadata.name,
+      !isOwnedBy(live.metadata, storeOf(cluster).uid) &&
+      labelOf(live, CLUSTER_LABEL) !== cluster.metadata.name,
   );
   if (!isUnmanaged) return;
   const what = `${object.kind} ${namespace}/${name} exists and doesn't belong to this KVCluster`;
@@ -214,7 +238,7 @@ async function createSecret(
 
 async function deleteChild(
   connection: KubeConnection,
-  { object }: ActionOf<"deleteChild">,
+  { object }: ActionOf<"deleteChild" | "deleteShardObject">,
 ): Promise<void> {
   const { namespace, name, uid } = object.metadata;
   if (uid === undefined) {

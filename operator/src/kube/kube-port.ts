@@ -4,12 +4,11 @@
 import {
   API_GROUP,
   API_VERSION,
-  childNames,
-  decodeKVCluster,
   type EventIntent,
   type KubeAction,
   type KVCluster,
   type KVClusterStatus,
+  namesOf,
 } from "../model/index.ts";
 import type { ClusterKey, KubePort, KubeView, ReadMode } from "../reconcile/index.ts";
 import type { Caches } from "./cache/caches.ts";
@@ -17,14 +16,13 @@ import { AbsenceMemory } from "./cache/missing-pods.ts";
 import { MutationMemory } from "./cache/mutation-memory.ts";
 import { OwnWrites } from "./cache/own-writes.ts";
 import type { KubeConnection } from "./client/connection.ts";
-import type { LiveObject } from "./client/decode-json.ts";
-import { KubeError } from "./client/kube-error.ts";
 import { applyObject, readObject } from "./client/objects.ts";
 import { resources } from "./client/resources.ts";
 import type { KubeClock } from "./clock.ts";
 import { execute } from "./cluster-actions.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 import { type ObserveParts, observeCluster } from "./observe/cluster.ts";
+import { decodeCluster } from "./observe/shards.ts";
 import { renewCertificates } from "./secrets/certificate-renewal.ts";
 import { secretBytes, secretKeys } from "./secrets/generated-secrets.ts";
 import { changeKeyRing } from "./secrets/key-ring.ts";
@@ -124,19 +122,9 @@ class ApiServerPort implements KubePort {
   }
 
   async adminSecret(cluster: KVCluster): Promise<Uint8Array | null> {
-    const { namespace, name } = cluster.metadata;
-    const key = { namespace, name: childNames(name).authSecret };
+    const key = { namespace: cluster.metadata.namespace, name: namesOf(cluster).authSecret };
     const target = { resource: resources.secret, key };
     const secret = await readObject(this.#connection, target, { isConcealed: true });
     return secret === null ? null : secretBytes(secret, secretKeys.jwtSecret);
   }
-}
-
-/** @throws KubeError malformed: the resource breaks the schema, though the CRD was checked */
-function decodeCluster(live: LiveObject | null): KVCluster | null {
-  if (live === null) return null;
-  const decoded = decodeKVCluster(live);
-  if (decoded.type === "cluster") return decoded.cluster;
-  const { namespace, name } = live.metadata;
-  throw new KubeError("malformed", `KVCluster ${namespace}/${name}: ${decoded.why}`);
 }

@@ -54,7 +54,7 @@ function statusOf({
   };
 }
 
-type Client = Pick<KVStoreClient, "cluster" | "get">;
+type Client = Pick<KVStoreClient, "cluster">;
 
 function confirm(...reported: readonly (Reported | null)[]): Promise<ReadonlySet<string>> {
   const clients = reported.map((one, index) => [`pod-${index}`, clientThat(one)] as const);
@@ -64,13 +64,14 @@ function confirm(...reported: readonly (Reported | null)[]): Promise<ReadonlySet
 function clientThat(reported: Reported | null): Client {
   let now = reported;
   return {
-    cluster: () =>
-      now === null ? Promise.reject(new Error("silent")) : Promise.resolve(statusOf(now)),
-    get: () => {
-      now = reported?.after ?? reported;
-      return reported?.reads === false
-        ? Promise.reject(Object.assign(new Error("deposed"), { code: "NO_LEADER" }))
-        : Promise.resolve(null);
+    cluster: async (options) => {
+      if (options?.linearizable === true) {
+        now = reported?.after ?? reported;
+        if (reported?.reads === false)
+          throw Object.assign(new Error("deposed"), { code: "NO_LEADER" });
+      }
+      if (now === null) throw new Error("silent");
+      return statusOf(now);
     },
   };
 }

@@ -11,12 +11,11 @@ import type { KVStoreClient } from "@kvcluster/client";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { KVCluster } from "../model/index.ts";
 import { MembersError } from "./members-error.ts";
-import { BARRIER_KEY } from "./node-connections.ts";
 import { assertSameCluster } from "./store-actions.ts";
 
 const ASK_TIMEOUT_MS = 2_000;
 
-type Asked = Pick<KVStoreClient, "cluster" | "get">;
+type Asked = Pick<KVStoreClient, "cluster">;
 
 interface Response {
   readonly client: Asked;
@@ -40,8 +39,7 @@ export async function confirmMembers(
     leader.status,
     responses.map(({ status }) => status),
   );
-  await leader.client.get(BARRIER_KEY, { timeoutMs: ASK_TIMEOUT_MS });
-  const after = await leader.client.cluster({ timeoutMs: ASK_TIMEOUT_MS });
+  const after = await leader.client.cluster({ linearizable: true, timeoutMs: ASK_TIMEOUT_MS });
   assertStillLeads(leader.status, after);
   return new Set(leader.status.members.map(({ name }) => name));
 }

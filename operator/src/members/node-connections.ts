@@ -14,18 +14,14 @@ import type { ClusterKey, NodeAccess } from "../reconcile/index.ts";
 /** The `sub` of the operator's tokens, for the nodes' logs. */
 const OPERATOR_NAME = "kvcluster-operator";
 
-/** No key of a user is read: the prefix is that of the key which `confirmMembers` asks for. */
-export const BARRIER_KEY = "kvcluster.io/operator/barrier";
-const grants: KvClaim = [
-  { prefix: "", verbs: ["admin"] },
-  { prefix: BARRIER_KEY, verbs: ["read"] },
-];
+/** The operator reads no key. */
+const grants: KvClaim = [{ prefix: "", verbs: ["admin"] }];
 
 /** Two attempts, so that a connection which the node has closed meanwhile is no failure. */
 const limits = {
   attemptsMax: 2,
   timeoutMs: 5_000,
-  readAttemptTimeoutMs: 1_500,
+  readAttemptTimeoutMs: 4_000,
   connectTimeoutMs: 1_000,
   connectionsPerEndpointMax: 4,
   // Longer than the time between two passes, so that connections are used again.

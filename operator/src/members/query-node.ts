@@ -1,12 +1,20 @@
 /** Queries one node's state within a time limit. A node that doesn't respond is `unreachable`. */
 import { KVClientError, type KVStoreClient } from "@kvcluster/client";
-import type { ClusterStatus, NodeStatus, Readiness } from "@kvcluster/protocol";
+import type { ClusterStatus, Readiness } from "@kvcluster/protocol";
 import type { NodeView } from "../model/index.ts";
 
 /** For each of the two rounds: readiness, then, of a node with an identity, status and version. */
 const ROUND_TIMEOUT_MS = 1_500;
 
-export async function queryNode(pod: string, client: KVStoreClient): Promise<NodeView> {
+/** The node itself waits up to two seconds for shards that don't respond. */
+const SHARDS_TIMEOUT_MS = 5_000;
+
+/** @param shardsFrom which nodes are also asked for the shard map */
+export async function queryNode(
+  pod: string,
+  client: KVStoreClient,
+  shardsFrom: "none" | "leader" | "all" = "none",
+): Promise<NodeView> {
   let readiness: Readiness;
   try {
     readiness = await client.readiness({ timeoutMs: ROUND_TIMEOUT_MS });
@@ -17,13 +25,22 @@ export async function queryNode(pod: string, client: KVStoreClient): Promise<Nod
     // IP addresses are reused, so another pod may respond.
     return { pod, type: "unreachable", why: `node "${readiness.node}" responds at its address` };
   }
-  const [status, own] = await Promise.all([askStatus(readiness, client), askOwnStatus(client)]);
+  const hasMap =
+    readiness.leader !== null && (shardsFrom === "all" || shardsFrom === readiness.role);
+  // Members don't depend on the version, the encryption keys or the shard map.
+  const [status, own, shards] = await Promise.all([
+    askStatus(readiness, client),
+    client.status({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull),
+    hasMap ? client.admin.shards({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull) : null,
+  ]);
   const reasons = typeof status === "string" ? [...readiness.reasons, status] : readiness.reasons;
   return {
     pod,
     type: "responded",
     phase: readiness.phase,
-    isReady: readiness.ready,
+    isReady: readiness.ready || readiness.detached === true,
+    ...(readiness.detached === true ? { isDetached: true } : {}),
+    ...(shards === null ? {} : { shards }),
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,
@@ -47,14 +64,9 @@ async function askStatus(
   }
 }
 
-/** Its version, and the encryption keys that the leader knows of. Members don't depend on it. */
-async function askOwnStatus(client: KVStoreClient): Promise<NodeStatus | null> {
-  try {
-    return await client.status({ timeoutMs: ROUND_TIMEOUT_MS });
-  } catch (error) {
-    if (error instanceof KVClientError) return null;
-    throw error;
-  }
+function toNull(error: unknown): null {
+  if (error instanceof KVClientError) return null;
+  throw error;
 }
 
 /** Short and the same each time, for it ends up in a condition's message. */

@@ -42,6 +42,12 @@ export async function executeStoreAction(store: Store, action: StoreAction): Pro
     case "drainNode":
       await clientOf(store, action.pod).admin.drain({ durationMs: DRAIN_MS });
       return { type: "done" };
+    case "configureShards":
+      await leaderOf(store).admin.configureShards(action.request);
+      return { type: "done" };
+    case "recoverShards":
+      await leaderOf(store).admin.recoverShards({ shards: action.shards });
+      return { type: "done" };
     case "updateAddresses": {
       const addresses = addressesIn(store, action.member);
       await leaderOf(store).admin.updateMember(action.nodeId, addresses);

@@ -1,6 +1,7 @@
 /** `MembersPort` over HTTP: the nodes of a store, asked at their pods' addresses. */
+
 import type { KVCluster, NodeView, StoreAction } from "../model/index.ts";
-import { memberAddresses } from "../model/index.ts";
+import { hasSharding, memberAddresses } from "../model/index.ts";
 import type {
   ClusterKey,
   MembersPort,
@@ -40,7 +41,10 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
 
   async queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
     const clients = this.#connections.open(cluster, access);
-    return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client)));
+    // Each node has its own part of a dry run.
+    const isDryRun = cluster.status?.sharding?.dryRun !== undefined;
+    const from = isDryRun ? "all" : hasSharding(cluster) ? "leader" : "none";
+    return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client, from)));
   }
 
   async execute(

@@ -44,6 +44,7 @@ export {
   CLIENTS_CERTIFICATE,
   certificateHosts,
   certificateSecretName,
+  certifiedMembers,
   FOREIGN_CERTIFICATE,
   hasForeignCertificate,
   memberHosts,
@@ -72,6 +73,7 @@ export {
   NODE_CONTAINER,
   ordinalOf,
   POD_SELECTOR,
+  parentName,
   paths,
   podHost,
   podName,
@@ -82,8 +84,10 @@ export {
   recoveredAnnotations,
   restorePodName,
   SCHEME_ANNOTATION,
+  SHARDS_MAX,
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
+  shardName,
   TLS_VOLUME,
   userSecretName,
 } from "./names.ts";
@@ -104,6 +108,7 @@ export type {
   ObservedRecoveryPod,
   ObservedRestorePod,
   ObservedSecret,
+  ObservedShard,
   ObservedStatefulSet,
   OperatorDefaults,
   RecoveryOutcome,
@@ -132,4 +137,5 @@ export { conditionOf } from "./plan/status/condition.ts";
 export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
 export { withFailedAction } from "./plan/status/stalled.ts";
 export { bytesOf, compareQuantities, parseQuantity } from "./quantity.ts";
+export { hasSharding, isShard, namesOf, sharedChildren, storeOf } from "./store.ts";
 export { formatTime, parseTime } from "./time.ts";

@@ -8,6 +8,14 @@ export const FIELD_MANAGER = "kvcluster-operator";
 export const INTENT_ANNOTATION = "kvcluster.io/intent";
 /** Label on every child: the KVCluster's name. */
 export const CLUSTER_LABEL = "kvcluster.io/cluster";
+/** Label on the pods, claims and headless Services of all shards: the parent's name. */
+export const STORE_LABEL = "kvcluster.io/store";
+/** Label on the pods of a sharded store: the number of their shard. */
+export const SHARD_LABEL = "kvcluster.io/shard";
+/** On the KVCluster of a shard: the spec that its parent has given it, as JSON. */
+export const SPEC_ANNOTATION = "kvcluster.io/given-spec";
+/** On a shard's pod template: the last `kubectl rollout restart` of its parent. */
+export const PARENT_RESTART_ANNOTATION = "kvcluster.io/parent-restarted-at";
 /** Label that tells the two Services apart: `client` or `peers` (with the metrics port). */
 export const SERVICE_LABEL = "kvcluster.io/service";
 /** On the pod template: hash of `node.yaml`, so that a change rolls. */
@@ -47,7 +55,7 @@ export const recoveredAnnotations = {
   from: "kvcluster.io/recovered-from",
   to: "kvcluster.io/recovered-as",
 } as const;
-/** `true` on the claims that a recovery has replaced. Only people delete them. */
+/** `true` on the claims that a recovery or a removed shard has left. Only people delete them. */
 export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
 /** The volume with the certificate that nodes show to clients. */
 export const TLS_VOLUME = "node-tls";
@@ -150,6 +158,18 @@ export function childNames(name: string): ChildNames {
     prometheusRule: name,
     dashboard: `${name}-dashboard`,
   };
+}
+
+export const SHARDS_MAX = 16;
+
+/** Name of a shard's KVCluster. Shard 0 is the parent itself. */
+export function shardName(parent: string, number: number): string {
+  return number === 0 ? parent : `${parent}-s${number}`;
+}
+
+/** The parent that a shard of this name would have. Null if no shard can have the name. */
+export function parentName(shard: string): string | null {
+  return /^(.+)-s[1-9]\d?$/.exec(shard)?.[1] ?? null;
 }
 
 /** The pod that writes a backup into the first volume, before there are nodes. */

@@ -3,7 +3,7 @@
  * is one immutable value, and the only input of `plan` besides the operator's defaults.
  */
 
-import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
+import type { Alarm, ClusterStatus, ShardsResponse } from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
 import type { KVCluster, KVRestore } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
@@ -198,6 +198,10 @@ export type NodeView =
       readonly type: "responded";
       readonly phase: NodePhase;
       readonly isReady: boolean;
+      /** It works, but its pod isn't ready because its shard isn't part of the store. */
+      readonly isDetached?: boolean;
+      /** `GET /v1/shards`. Only from the nodes of a parent. */
+      readonly shards?: ShardsResponse;
       /** Why it is not ready, from `/readyz`. */
       readonly reasons: readonly string[];
       /** `GET /v1/cluster`; null when the node has no identity or the request failed. */
@@ -325,6 +329,16 @@ export interface ObservedCertificates {
   readonly formerKeys?: { readonly from: number; readonly until: number };
 }
 
+/** The objects with the name of a further shard. They may belong to somebody else. */
+export interface ObservedShard {
+  readonly number: number;
+  readonly cluster: KVCluster | null;
+  readonly children: readonly KubeObject[];
+  readonly pods: readonly ObservedPod[];
+  /** Of all volume generations. */
+  readonly claims: readonly ObservedClaim[];
+}
+
 /** The Kubernetes objects and the node responses of one KVCluster. */
 export interface Observed {
   readonly cluster: KVCluster;
@@ -360,6 +374,10 @@ export interface Observed {
   readonly nodes: readonly NodeView[];
   readonly issuer: IssuerView;
   readonly capabilities: Capabilities;
+  /** Only for the parent of a sharded store. */
+  readonly shards?: readonly ObservedShard[];
+  /** Only for a further shard, and if it exists. */
+  readonly parent?: KVCluster;
   /** Left out by simulations that have no certificates. */
   readonly certificates?: ObservedCertificates;
 }

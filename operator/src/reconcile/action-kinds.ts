@@ -8,6 +8,8 @@ const storeActions: ReadonlySet<Action["type"]> = new Set<StoreAction["type"]>([
   "transferLeadership",
   "drainNode",
   "updateAddresses",
+  "configureShards",
+  "recoverShards",
 ]);
 
 export function isStoreAction(action: Action): action is StoreAction {
@@ -65,6 +67,8 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "deleteKeys":
     case "writeRestoreStatus":
     case "supersedeClaim":
+    case "writeShard":
+    case "deleteShardObject":
       return "nothing";
     case "renewCertificates":
       // Nodes that run have the former ones, but no other may start without any.

@@ -34,7 +34,12 @@ export function toFailure(attempted: string, error: unknown): Failure {
   return { attempted, code: codeOf(error), message, cause: error };
 }
 
-const rejections: ReadonlySet<string> = new Set([REJECTED_EVICTION_CODE, "LEADER_UNCHANGED"]);
+const rejections: ReadonlySet<string> = new Set([
+  REJECTED_EVICTION_CODE,
+  "LEADER_UNCHANGED",
+  "SHARDING_CONFLICT",
+  "SHARD_UNAVAILABLE",
+]);
 
 /** It passes by itself, but not within milliseconds; if it lasts, it needs an intervention. */
 export function isRejection({ code }: Failure): boolean {
@@ -45,8 +50,10 @@ export function isRejection({ code }: Failure): boolean {
 export function describeAction(action: Action): string {
   switch (action.type) {
     case "apply":
+    case "writeShard":
       return `apply ${action.object.kind} ${action.object.metadata.name}`;
     case "deleteChild":
+    case "deleteShardObject":
       return `delete ${action.object.kind} ${action.object.metadata.name}`;
     case "createSecret":
       return `create Secret ${action.name}`;
@@ -78,6 +85,10 @@ export function describeAction(action: Action): string {
       return `switch to the recovered claim ${action.claim}`;
     case "supersedeClaim":
       return `label claim ${action.claim} as superseded`;
+    case "configureShards":
+      return "update the shard map";
+    case "recoverShards":
+      return "rejoin the recovered shards";
     case "bootstrap":
       return `bootstrap ${action.pod}`;
     case "addMember":

@@ -318,6 +318,8 @@ export class World {
       case "renewCertificates":
         this.certificates.renew(this.cluster, this.now);
         break;
+      case "writeShard":
+      case "deleteShardObject":
       case "updatePassword":
       case "refreshAccess":
       case "rotateKey":

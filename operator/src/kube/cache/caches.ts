@@ -7,6 +7,7 @@ import {
   CLUSTER_LABEL,
   INSTANCE_LABEL,
   POD_SELECTOR,
+  parentName,
 } from "../../model/index.ts";
 import type { ClusterKey } from "../../reconcile/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
@@ -64,8 +65,16 @@ export class Caches {
     this.#clusters = new ResourceCache({
       ...{ connection, clock, random, namespaces: watchNamespaces },
       resource: resources.kvCluster,
-      onChange: ({ metadata: { namespace, name } }) => onChange({ namespace, name }),
-      isChange: isMoreThanStatus,
+      onChange: ({ metadata: { namespace, name } }) => {
+        onChange({ namespace, name });
+        this.#enqueueShards({ namespace, name });
+        this.#enqueueParent({ namespace, name });
+      },
+      isChange: (object, before) => {
+        // A parent reports and waits for the status of its shards.
+        this.#enqueueParent(object.metadata);
+        return isMoreThanStatus(object, before);
+      },
       ...(hooks === undefined ? {} : { hooks }),
     });
     // Status changes count too: the next step of a recovery depends on them.
@@ -197,7 +206,23 @@ export class Caches {
 
   #enqueueOwner(object: LiveObject): void {
     const name = labelOf(object, CLUSTER_LABEL) ?? labelOf(object, INSTANCE_LABEL);
-    if (name !== null) this.#options.onChange({ namespace: object.metadata.namespace, name });
+    if (name === null) return;
+    const key = { namespace: object.metadata.namespace, name };
+    this.#options.onChange(key);
+    // The shards mount their parent's policies.
+    if (object.kind === "ConfigMap") this.#enqueueShards(key);
+  }
+
+  #enqueueParent({ namespace, name }: ClusterKey): void {
+    const key = { namespace, name: parentName(name) ?? "" };
+    if (this.cluster(key) !== null) this.#options.onChange(key);
+  }
+
+  #enqueueShards({ namespace, name }: ClusterKey): void {
+    for (const { metadata } of this.#clusters.inNamespace(namespace)) {
+      if (parentName(metadata.name) !== name) continue;
+      this.#options.onChange({ namespace, name: metadata.name });
+    }
   }
 }
 

@@ -5,6 +5,7 @@
 import {
   CLUSTER_LABEL,
   certificateSecretName,
+  isShard,
   type KVCluster,
   tlsModeOf,
 } from "../../model/index.ts";
@@ -25,7 +26,8 @@ export async function readCertManager(
   connection: KubeConnection,
   cluster: KVCluster,
 ): Promise<CertManagerView> {
-  if (tlsModeOf(cluster) !== "CertManager") return { certificate: false, objects: [] };
+  if (tlsModeOf(cluster) !== "CertManager" || isShard(cluster))
+    return { certificate: false, objects: [] };
   const { namespace, name } = cluster.metadata;
   const labelSelector = `${CLUSTER_LABEL}=${name}`;
   const fieldSelector = `metadata.name=${certificateSecretName(cluster)}`;

@@ -13,6 +13,7 @@ import {
   recoveredAnnotations,
   SUBJECT_ANNOTATION,
   SUPERSEDED_LABEL,
+  storeOf,
 } from "../../model/index.ts";
 import {
   at,
@@ -49,7 +50,7 @@ export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedCla
   const phase = PHASES.find((one) => one === at(status, "phase")) ?? "Pending";
   const hasSource = SOURCES.some((field) => at(claim, "spec", field) != null);
   const resizeError = resizeErrorOf(status);
-  const owner = cluster.metadata.uid;
+  const owner = storeOf(cluster).uid;
   return {
     name,
     ordinal,

@@ -14,6 +14,8 @@ import {
   neededSecrets,
   type ObservedSecret,
   POD_SELECTOR,
+  sharedChildren,
+  storeOf,
 } from "../../model/index.ts";
 import type { ClusterKey, KubeView, ReadMode } from "../../reconcile/index.ts";
 import type { Caches } from "../cache/caches.ts";
@@ -33,6 +35,7 @@ import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";
 import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
+import { observeRelatives } from "./shards.ts";
 import { observeStatefulSet } from "./stateful-set.ts";
 
 export interface ObserveParts {
@@ -82,7 +85,12 @@ export async function observeCluster(
     mode === "cached" ? [] : await findUnmanagedClaims(connection, cluster, volumes);
   return {
     cluster,
-    children: byKindAndName([...raw.children, ...certManager.objects]),
+    ...(await observeRelatives(parts, cluster, mode)),
+    children: byKindAndName([
+      ...raw.children,
+      ...certManager.objects,
+      ...readShared(parts, cluster),
+    ]),
     mutations: parts.mutations.of(cluster.metadata),
     secrets,
     passwords: await readPasswords(connection, cluster),
@@ -122,6 +130,13 @@ function readCaches({ caches }: ObserveParts, key: ClusterKey): Raw {
     children,
     restores: caches.restoresIn(key.namespace),
   };
+}
+
+function readShared({ caches }: ObserveParts, cluster: KVCluster): readonly LiveObject[] {
+  const shared = sharedChildren(cluster);
+  const parent = { namespace: cluster.metadata.namespace, name: storeOf(cluster).name };
+  const children = shared.length === 0 ? [] : caches.childrenOf(parent);
+  return children.filter(({ kind, metadata }) => shared.includes(`${kind}/${metadata.name}`));
 }
 
 async function readFresh(
@@ -193,8 +208,8 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
     // One that we own goes with the KVCluster, even if somebody has removed its label.
     const isOurs =
       contents === null ||
-      labelOf(secret, CLUSTER_LABEL) === cluster.metadata.name ||
-      isOwnedBy(secret.metadata, cluster.metadata.uid);
+      labelOf(secret, CLUSTER_LABEL) === storeOf(cluster).name ||
+      isOwnedBy(secret.metadata, storeOf(cluster).uid);
     if (isOurs) secrets.set(name, observeSecret(secret, cluster, key));
     else unmanaged.push(`${resources.secret.kind}/${name}`);
   };

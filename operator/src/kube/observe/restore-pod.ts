@@ -9,6 +9,7 @@ import {
   type RestoreOutcome,
   restorePodName,
   SUBJECT_ANNOTATION,
+  storeOf,
   type VolumeContents,
 } from "../../model/index.ts";
 import {
@@ -52,7 +53,7 @@ function observe<Result>(
   decode: (message: string) => Result,
 ): Omit<ObservedRestorePod, "outcome"> & { readonly outcome: Result | RestoreOutcome } {
   // An earlier KVCluster of this name has another store.
-  const isOurs = isOwnedBy(metadata, cluster.metadata.uid);
+  const isOurs = isOwnedBy(metadata, storeOf(cluster).uid);
   return {
     name: metadata.name,
     uid: metadata.uid,

@@ -1,4 +1,5 @@
 /** Issues a cluster's CA and certificates into Secrets. Keys appear in no error or log. */
+
 import { X509Certificate } from "node:crypto";
 import {
   type CertificatePair,
@@ -9,10 +10,10 @@ import {
 import {
   CLIENTS_CERTIFICATE,
   certificateHosts,
-  childNames,
   type KVCluster,
   type Lifetime,
   memberHosts,
+  namesOf,
   needsClientsCertificate,
   planRenewal,
   type Renewal,
@@ -57,7 +58,7 @@ export async function renewCertificates(
   const kept = renewal.kept.flatMap(({ id }) => known.find((one) => one.id === id) ?? []);
   const made = await makeCa(cluster, renewal);
   const caCerts: readonly Signer[] = [...made, ...kept];
-  const names = childNames(cluster.metadata.name);
+  const names = namesOf(cluster);
   const published = { "ca.crt": caCerts.map(({ cert }) => cert).join("") };
   // Before anything that it signs: a key that is lost can't sign the next certificate.
   if (made.length > 0) {

@@ -2,6 +2,7 @@
  * What is in the Secrets with a cluster's CA and certificates. The CA's key is in a
  * Secret that no pod mounts.
  */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import {
@@ -9,18 +10,19 @@ import {
   CLUSTER_LABEL,
   certificateHosts,
   certificateSecretName,
-  childNames,
+  certifiedMembers,
   FOREIGN_CERTIFICATE,
   hasForeignCertificate,
   type KVCluster,
   type Lifetime,
   memberHosts,
-  memberNames,
+  namesOf,
   needsClientsCertificate,
   type ObservedCa,
   type ObservedCertificate,
   type ObservedCertificates,
   serviceHosts,
+  storeOf,
 } from "../../model/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
 import { at, isOwnedBy, type LiveObject, labelOf, textOf, timeOf } from "../client/decode-json.ts";
@@ -178,7 +180,7 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
     caCertsText: caCerts.map(({ cert }) => cert).join(""),
     certificates: [
       ...observe(secrets.certificate, clients, caCerts),
-      ...memberNames(cluster).flatMap((name) => {
+      ...certifiedMembers(cluster).flatMap((name) => {
         const instance = { name, file: name, hosts: memberHosts(cluster, name) };
         return observe(secrets.peers, instance, caCerts);
       }),
@@ -222,7 +224,7 @@ async function readUnusedCertificate(
   connection: KubeConnection,
   cluster: KVCluster,
 ): Promise<readonly LiveObject[]> {
-  const name = childNames(cluster.metadata.name).certificateSecret;
+  const name = namesOf(cluster).certificateSecret;
   if (needsClientsCertificate(cluster) || cluster.spec.tls.secretName === name) return [];
   const secret = await readSecret(connection, cluster, name);
   return secret === null ? [] : [secret];
@@ -251,7 +253,7 @@ export async function readOwnSecrets(
   connection: KubeConnection,
   cluster: KVCluster,
 ): Promise<OwnSecrets> {
-  const names = childNames(cluster.metadata.name);
+  const names = namesOf(cluster);
   const read = (name: string): Promise<LiveObject | null> => readSecret(connection, cluster, name);
   const [ca, certificate, peers] = await Promise.all([
     read(names.caSecret),
@@ -262,9 +264,9 @@ export async function readOwnSecrets(
 }
 
 /** `KIND/NAME` */
-export function unmanagedAmong({ metadata }: KVCluster, secrets: OwnSecrets): readonly string[] {
+export function unmanagedAmong(cluster: KVCluster, secrets: OwnSecrets): readonly string[] {
   return foundOf(secrets)
-    .filter((secret) => labelOf(secret, CLUSTER_LABEL) !== metadata.name)
+    .filter((secret) => labelOf(secret, CLUSTER_LABEL) !== storeOf(cluster).name)
     .map((secret) => `${secret.kind}/${secret.metadata.name}`);
 }
 

@@ -107,6 +107,8 @@ export const kvClusterCrd: JsonObject = buildCrd({
     { name: "Members", type: "integer", jsonPath: ".status.memberCount" },
     { name: "Leader", type: "string", jsonPath: ".status.leader" },
     { name: "Version", type: "string", jsonPath: ".status.currentVersion" },
+    { name: "Shards", type: "string", jsonPath: ".status.sharding.ready" },
+    { name: "Move", type: "string", jsonPath: ".status.sharding.move.summary" },
   ],
   subresources: {
     scale: {

@@ -51,6 +51,18 @@ const root = Type.Object(
           "named after it",
       },
       {
+        rule: `!has(self.spec.sharding) || size(self.metadata.name) <= ${NAME_LENGTH_MAX - 4}`,
+        message:
+          `spec.sharding needs a name of at most ${NAME_LENGTH_MAX - 4} characters, because ` +
+          "shards are named NAME-s15: restore a backup into a KVCluster with a shorter name",
+      },
+      {
+        rule:
+          "!has(self.spec.shardOf) || " +
+          "self.metadata.name == self.spec.shardOf.name + '-s' + string(self.spec.shardOf.number)",
+        message: "only the operator sets spec.shardOf: set spec.sharding on the parent instead",
+      },
+      {
         rule: "!self.metadata.name.endsWith('-peers')",
         message:
           "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster " +

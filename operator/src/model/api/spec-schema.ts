@@ -1,4 +1,5 @@
 /** Schema of `spec`: every field's type, bounds, default, meaning and rules. `{}` is legal. */
+
 import Type from "typebox";
 import { authSchema } from "./auth-schema.ts";
 import { bootstrapSchema } from "./bootstrap-schema.ts";
@@ -18,6 +19,7 @@ import {
 import { podTemplateSchema } from "./pod-template-schema.ts";
 import { serviceSchema } from "./service-schema.ts";
 import { settingsSchema } from "./settings-schema.ts";
+import { shardingSchema, shardOfSchema } from "./sharding-schema.ts";
 import { tlsSchema } from "./tls-schema.ts";
 
 const retention = ["Retain", "Delete"] as const;
@@ -55,7 +57,7 @@ const storage = Type.Object(
             "KVCluster of the same name adopts retained ones.",
           { values: retention, default: "Retain" },
         ),
-        whenScaled: oneOf("The volume claim of a member that a scale-down removed.", {
+        whenScaled: oneOf("The volume claims of members and shards that a scale-down removed.", {
           values: retention,
           default: "Delete",
         }),
@@ -221,7 +223,7 @@ export const specSchema = Type.Object(
         { max: 253 },
       ),
     ),
-    replicas: whole("Number of nodes, preferably odd. 0 stops the nodes and keeps their data.", {
+    replicas: whole("Nodes of each shard, preferably odd. 0 stops them and keeps their data.", {
       min: 0,
       max: 9,
       default: 3,
@@ -241,6 +243,8 @@ export const specSchema = Type.Object(
       values: ["IfNotPresent", "Always", "Never"],
       default: "IfNotPresent",
     }),
+    sharding: Type.Optional(shardingSchema),
+    shardOf: Type.Optional(shardOfSchema),
     bootstrap: bootstrapSchema,
     storage,
     resources,
@@ -309,6 +313,14 @@ export const specSchema = Type.Object(
           "!has(self.etcd.clientCaCerts) || !has(self.tls.mode) || " +
           "self.tls.mode != 'Disabled'",
         message: "etcd.clientCaCerts needs TLS: set another tls.mode",
+      },
+      {
+        rule: "!has(self.shardOf) || !has(self.sharding)",
+        message: "a shard can't have shards: change spec.sharding of its parent instead",
+      },
+      {
+        rule: "has(self.shardOf) == has(oldSelf.shardOf)",
+        message: "shardOf can't be added or removed: change spec.sharding of the parent instead",
       },
     ]),
   },

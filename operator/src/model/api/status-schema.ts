@@ -1,6 +1,8 @@
 /** Schema of `status`, which the operator alone writes. */
+
 import Type, { type TInteger, type TString } from "typebox";
 import { list, oneOf } from "./fields.ts";
+import { shardingStatusSchema } from "./sharding-schema.ts";
 import { tlsModes } from "./tls-schema.ts";
 
 function string(description: string, max = 253): TString {
@@ -156,6 +158,7 @@ export const statusSchema = Type.Object(
         statusLimits.restartedAtCharacters,
       ),
     ),
+    sharding: Type.Optional(shardingStatusSchema),
     tls: Type.Optional(tls),
     encryption: Type.Optional(encryption),
     currentVersion: Type.Optional(string("Version that every node runs.")),

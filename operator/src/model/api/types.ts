@@ -27,6 +27,8 @@ export type MissingStatus = NonNullable<MemberStatus["missing"]>;
 export type Rejection = NonNullable<KVClusterStatus["rejections"]>[number];
 export type EncryptionStatus = NonNullable<KVClusterStatus["encryption"]>;
 export type StorageMoveStatus = NonNullable<KVClusterStatus["storageMove"]>;
+export type ShardingStatus = NonNullable<KVClusterStatus["sharding"]>;
+export type ShardStatus = ShardingStatus["shards"][number];
 export type TlsStatus = NonNullable<KVClusterStatus["tls"]>;
 export type TlsMode = TlsStatus["mode"];
 

@@ -28,12 +28,12 @@ export function certificates({ cluster, capabilities }: DesiredInputs): readonly
       apiVersion: "cert-manager.io/v1",
       kind: "Certificate",
       metadata: childMetadata(cluster, certificateSecretName(cluster)),
-      spec: { ...namesOf(cluster), ...rules(cluster), issuerRef },
+      spec: { ...subjectsOf(cluster), ...rules(cluster), issuerRef },
     },
   ];
 }
 
-function namesOf(cluster: KVCluster): object {
+function subjectsOf(cluster: KVCluster): object {
   const hosts = certificateHosts(cluster);
   return {
     dnsNames: hosts.filter((host) => !isAddress(host)),

@@ -2,6 +2,7 @@
 
 import type { KubeObject } from "../kube-object.ts";
 import { childNames } from "../names.ts";
+import { isShard, namesOf } from "../store.ts";
 import { certificates } from "./certificate-resource.ts";
 import { buildAccessConfigMap } from "./config/access-config-map.ts";
 import { caConfigMaps } from "./config/ca-config-map.ts";
@@ -19,6 +20,10 @@ import { buildStatefulSet } from "./stateful-set.ts";
 
 /** Everything but Secrets and claims, each with the hash of its intent. */
 export function desiredChildren(inputs: DesiredInputs): readonly KubeObject[] {
+  if (isShard(inputs.cluster)) {
+    const own = [buildConfigMap, buildHeadlessService, buildPodDisruptionBudget, buildStatefulSet];
+    return own.map((build) => withIntent(build(inputs)));
+  }
   const children = [
     buildServiceAccount(inputs),
     buildConfigMap(inputs),
@@ -69,7 +74,7 @@ function buildServiceAccount({ cluster }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "ServiceAccount",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).serviceAccount, {
+    metadata: childMetadata(cluster, namesOf(cluster).serviceAccount, {
       annotations: cluster.spec.serviceAccount.annotations,
     }),
     automountServiceAccountToken: false,
@@ -81,7 +86,7 @@ function buildConfigMap({ cluster, issuer }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "ConfigMap",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).configMap),
+    metadata: childMetadata(cluster, namesOf(cluster).configMap),
     data: { "node.yaml": nodeConfigText(cluster, issuer) },
   };
 }

@@ -9,18 +9,18 @@ import type { KVCluster } from "../api/types.ts";
 import type { KubeObject, OwnerReference } from "../kube-object.ts";
 import { API_GROUP, API_VERSION, childLabels } from "../names.ts";
 import type { ObservedClaim } from "../observed.ts";
+import { storeOf } from "../store.ts";
 import { keepAnnotations } from "./argo-cd.ts";
 import { differencesFrom } from "./difference.ts";
 
 type Metadata = KubeObject["metadata"];
 
-/** The owner reference that makes the KVCluster an object's controller. */
-export function controllerRef({ metadata }: KVCluster): OwnerReference {
+/** The owner reference that makes the KVCluster, or a shard's parent, an object's controller. */
+export function controllerRef(cluster: KVCluster): OwnerReference {
   return {
     apiVersion: `${API_GROUP}/${API_VERSION}`,
     kind: "KVCluster",
-    name: metadata.name,
-    uid: metadata.uid,
+    ...storeOf(cluster),
     controller: true,
     blockOwnerDeletion: true,
   };

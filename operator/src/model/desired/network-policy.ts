@@ -3,10 +3,12 @@
  * only. What nodes open themselves is restricted only where the spec has egress rules. Kubelets'
  * probes are always let through.
  */
+
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
-import { childNames, ports, selectorLabels } from "../names.ts";
+import { ports } from "../names.ts";
 import type { OperatorDefaults } from "../observed.ts";
+import { namesOf, storeLabels } from "../store.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 import { childMetadata } from "./metadata.ts";
@@ -47,13 +49,13 @@ function egressRules({ spec }: KVCluster, podSelector: JsonObject): readonly Jso
 }
 
 export function buildNetworkPolicy({ cluster, defaults }: DesiredInputs): KubeObject {
-  const podSelector = { matchLabels: selectorLabels(cluster.metadata.name) };
+  const podSelector = { matchLabels: storeLabels(cluster) };
   const clients = clientPeers(cluster);
   const egress = egressRules(cluster, podSelector);
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).networkPolicy),
+    metadata: childMetadata(cluster, namesOf(cluster).networkPolicy),
     spec: {
       podSelector,
       policyTypes: ["Ingress", ...(egress === null ? [] : ["Egress"])],

@@ -8,7 +8,8 @@
  */
 
 import type { KubeObject } from "../kube-object.ts";
-import { childNames, selectorLabels } from "../names.ts";
+import { selectorLabels } from "../names.ts";
+import { namesOf } from "../store.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { childMetadata } from "./metadata.ts";
 
@@ -34,7 +35,7 @@ export function buildPodDisruptionBudget({ cluster, voters }: DesiredInputs): Ku
   return {
     apiVersion: "policy/v1",
     kind: "PodDisruptionBudget",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).podDisruptionBudget),
+    metadata: childMetadata(cluster, namesOf(cluster).podDisruptionBudget),
     spec: {
       selector: { matchLabels: selectorLabels(cluster.metadata.name) },
       maxUnavailable: evictionsMax(voters, cluster.spec.replicas),

@@ -3,6 +3,7 @@
  * StatefulSet adopts later, and a pod that writes the data there. It is a separate pod because all
  * pods of a StatefulSet mount the same claims, and most volumes attach to one machine at a time.
  */
+
 import type { KVCluster, KVRestore, RestoreSpec } from "../api/types.ts";
 import type { KubeObject, OwnerReference } from "../kube-object.ts";
 import {
@@ -10,6 +11,7 @@ import {
   API_VERSION,
   childLabels,
   claimName,
+  memberAddresses,
   NAME_VARIABLE,
   paths,
   podName,
@@ -17,8 +19,11 @@ import {
   RESTORE_CONTAINER,
   restorePodLabels,
   restorePodName,
+  SHARDS_MAX,
   SUBJECT_ANNOTATION,
+  shardName,
 } from "../names.ts";
+import { shardNumberOf, storeLabels, storeOf } from "../store.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
 import { isJsonObject, type JsonObject } from "./json.ts";
@@ -71,7 +76,7 @@ function sourceOf({ persistentVolumeClaim, http }: RestoreSpec): Source {
 export function buildRestoreClaim({ cluster }: DesiredInputs): KubeObject {
   return buildFirstClaim(cluster, {
     generation: cluster.status?.volumeGeneration ?? 1,
-    annotations: { [RESTORE_ANNOTATION]: cluster.metadata.uid },
+    annotations: { [RESTORE_ANNOTATION]: storeOf(cluster).uid },
     owner: controllerRef(cluster),
   });
 }
@@ -110,7 +115,7 @@ function buildFirstClaim(cluster: KVCluster, claim: FirstClaim): KubeObject {
     metadata: {
       name: claimName(name, 0, claim.generation),
       namespace,
-      labels: { ...labels, ...childLabels(name) },
+      labels: { ...labels, ...childLabels(name), ...storeLabels(cluster) },
       annotations: { ...annotations, ...claim.annotations },
       ownerReferences: [claim.owner],
     },
@@ -125,7 +130,7 @@ export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): Ku
   return buildToolPod(inputs, {
     name: restorePodName(name),
     command: "restore",
-    args: [...args, "--if-blank"],
+    args: [...args, ...shardArguments(cluster), "--if-blank"],
     source: volume,
     target: claimName(name, 0, cluster.status?.volumeGeneration),
     spec: {
@@ -134,6 +139,19 @@ export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): Ku
       activeDeadlineSeconds: restore.timeoutSeconds,
     },
   });
+}
+
+/** They are the same for all shards, and name every possible one: the backup has the number. */
+function shardArguments(cluster: KVCluster): readonly string[] {
+  if (shardNumberOf(cluster) === null) return [];
+  const { namespace, creationTimestamp } = cluster.metadata;
+  const members = Array.from({ length: SHARDS_MAX }, (_, number) => {
+    const name = shardName(storeOf(cluster).name, number);
+    const pod = podName(name, 0);
+    return `${pod}=${memberAddresses({ namespace, name }, pod, "http").peerAddress}`;
+  });
+  const time = cluster.spec.shardOf?.restoreTime ?? creationTimestamp;
+  return ["--shards", members.join(), "--restore-time", time];
 }
 
 interface VolumeJob {

@@ -1,11 +1,12 @@
 /** The two Services of a KVCluster. */
 
 import type { KubeObject } from "../kube-object.ts";
-import { childNames, ports, SERVICE_LABEL, selectorLabels } from "../names.ts";
+import { ports, SERVICE_LABEL, selectorLabels } from "../names.ts";
+import { namesOf, storeLabels } from "../store.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { childMetadata } from "./metadata.ts";
 
-/** Service NAME: balances clients over the ready nodes. It doesn't expose metrics. */
+/** Service NAME: balances clients over the ready nodes of all shards. It doesn't expose metrics. */
 export function buildClientService({ cluster }: DesiredInputs): KubeObject {
   // What is left has the names of `ServiceSpec`. Consent to plain HTTP is the schema's business.
   const { labels, annotations, allowPlainHttp: _, nodePort, ...spec } = cluster.spec.service;
@@ -14,14 +15,14 @@ export function buildClientService({ cluster }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).clientService, {
+    metadata: childMetadata(cluster, namesOf(cluster).clientService, {
       labels: { ...labels, [SERVICE_LABEL]: "client" },
       annotations,
     }),
     spec: {
       ...spec,
       sessionAffinity: "None",
-      selector: selectorLabels(cluster.metadata.name),
+      selector: storeLabels(cluster),
       ports: [
         { ...http, ...(nodePort === undefined ? {} : { nodePort }) },
         ...(cluster.spec.etcd.enabled ? [etcd] : []),
@@ -38,8 +39,8 @@ export function buildHeadlessService({ cluster }: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).headlessService, {
-      labels: { [SERVICE_LABEL]: "peers" },
+    metadata: childMetadata(cluster, namesOf(cluster).headlessService, {
+      labels: { ...storeLabels(cluster), [SERVICE_LABEL]: "peers" },
     }),
     spec: {
       type: "ClusterIP",

@@ -2,9 +2,11 @@
  * The StatefulSet. It makes pods and claims; when a pod is restarted (OnDelete) and when a claim
  * goes (Retain) is the planner's to decide, because only that knows the members of the store.
  */
+
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
-import { CLASS_ANNOTATION, childLabels, childNames, selectorLabels } from "../names.ts";
+import { CLASS_ANNOTATION, childLabels, selectorLabels } from "../names.ts";
+import { namesOf, storeLabels } from "../store.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import type { JsonObject } from "./json.ts";
 import { childMetadata, claimMetadata } from "./metadata.ts";
@@ -17,7 +19,11 @@ function claimOf(cluster: KVCluster): JsonObject {
     kind: "PersistentVolumeClaim",
     metadata: {
       name: dataVolumeName(cluster),
-      labels: { ...claimMetadata(cluster).labels, ...childLabels(cluster.metadata.name) },
+      labels: {
+        ...claimMetadata(cluster).labels,
+        ...childLabels(cluster.metadata.name),
+        ...storeLabels(cluster),
+      },
       annotations: newClaimAnnotations(cluster),
     },
     spec: claimSpec(cluster),
@@ -50,7 +56,7 @@ export function claimSpec({ spec }: KVCluster): JsonObject {
 
 export function buildStatefulSet(inputs: DesiredInputs): KubeObject {
   const { cluster, replicas } = inputs;
-  const names = childNames(cluster.metadata.name);
+  const names = namesOf(cluster);
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",

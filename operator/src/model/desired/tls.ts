@@ -1,7 +1,9 @@
 /** How connections of a KVCluster's nodes are encrypted, and what their certificates name. */
+
 import type { KVCluster, TlsMode } from "../api/types.ts";
 import { childNames, NAME_VARIABLE, paths, podHost, podName, type Scheme } from "../names.ts";
 import type { Observed } from "../observed.ts";
+import { isShard, namesOf, shardNames, storeOf } from "../store.ts";
 import type { JsonObject } from "./json.ts";
 import { stableHash } from "./stable-hash.ts";
 
@@ -35,7 +37,7 @@ export function hasForeignCertificate(cluster: KVCluster): boolean {
  * another issuer from the same Secret at once, before clients trust its CA.
  */
 export function certificateSecretName(cluster: KVCluster): string {
-  const { name } = cluster.metadata;
+  const { name } = storeOf(cluster);
   const { secretName, issuerRef } = cluster.spec.tls;
   if (secretName !== undefined) return secretName;
   if (tlsModeOf(cluster) !== "CertManager") return childNames(name).certificateSecret;
@@ -46,20 +48,27 @@ export function certificateSecretName(cluster: KVCluster): string {
  * The mode by which the nodes have their certificates. After a change, it's `Operator` until the
  * last node has given up the operator's: that may be paused for longer than the certificate lives.
  */
-export function usedModeOf({ cluster, pods }: Pick<Observed, "cluster" | "pods">): TlsMode {
-  const { certificateSecret: own } = childNames(cluster.metadata.name);
+export function usedModeOf(observed: Pick<Observed, "cluster" | "pods" | "shards">): TlsMode {
+  const { cluster } = observed;
+  const { certificateSecret: own } = namesOf(cluster);
   // The user may have taken over the name.
   const isUsed =
     cluster.spec.tls.secretName !== own &&
-    pods.some(({ certificateSecret }) => certificateSecret === own);
+    podsOfStore(observed).some(({ certificateSecret }) => certificateSecret === own);
   return isUsed ? "Operator" : tlsModeOf(cluster);
+}
+
+/** The pods of a KVCluster and of its shards, which all use its certificate. */
+export function podsOfStore(observed: Pick<Observed, "pods" | "shards">): Observed["pods"] {
+  const shards = observed.shards?.filter(({ cluster }) => cluster === null || isShard(cluster));
+  return [observed, ...(shards ?? [])].flatMap(({ pods }) => pods);
 }
 
 /** Whether the operator issues what nodes show to clients, or some still show that. */
 export function needsClientsCertificate(cluster: KVCluster): boolean {
-  const { metadata, spec, status } = cluster;
+  const { spec, status } = cluster;
   if (tlsModeOf(cluster) === "Operator") return true;
-  const isTaken = spec.tls.secretName === childNames(metadata.name).certificateSecret;
+  const isTaken = spec.tls.secretName === namesOf(cluster).certificateSecret;
   return status?.tls?.mode === "Operator" && !isTaken;
 }
 
@@ -67,17 +76,17 @@ export function needsClientsCertificate(cluster: KVCluster): boolean {
 const CLUSTER_DOMAIN = "cluster.local";
 
 /** Names that every certificate must have: of the Service, and of each pod. */
-export function serviceHosts({ metadata }: KVCluster): readonly string[] {
-  const { name, namespace } = metadata;
-  const { clientService } = childNames(name);
-  return [`${clientService}.${namespace}.svc`, podHost(metadata, "*")];
+export function serviceHosts(cluster: KVCluster): readonly string[] {
+  const { metadata } = cluster;
+  return [`${namesOf(cluster).clientService}.${metadata.namespace}.svc`, podHost(metadata, "*")];
 }
 
 /** Everything that is in a certificate of the operator's. The first is its common name. */
 export function certificateHosts(cluster: KVCluster): readonly string[] {
-  const { name, namespace } = cluster.metadata;
-  const { clientService } = childNames(name);
-  const hosts = serviceHosts(cluster);
+  const { namespace } = cluster.metadata;
+  const { clientService } = namesOf(cluster);
+  const shards = shardNames(cluster).map((name) => podHost({ namespace, name }, "*"));
+  const hosts = [...serviceHosts(cluster), ...shards.slice(1)];
   return [
     clientService,
     `${clientService}.${namespace}`,
@@ -97,9 +106,16 @@ export function memberNames({ metadata }: KVCluster): readonly string[] {
   return Array.from({ length: membersMax }, (_, ordinal) => podName(metadata.name, ordinal));
 }
 
+/** The same for all shards. Their parent issues the certificates, into one Secret. */
+export function certifiedMembers(cluster: KVCluster): readonly string[] {
+  return shardNames(cluster).flatMap((name) =>
+    memberNames({ ...cluster, metadata: { ...cluster.metadata, name } }),
+  );
+}
+
 /** What a member's certificate names. Nodes read the URI. */
-export function memberHosts({ metadata }: KVCluster, member: string): readonly string[] {
-  return [member, `kvcluster://${metadata.namespace}/${metadata.name}/${member}`];
+export function memberHosts(cluster: KVCluster, member: string): readonly string[] {
+  return [member, `kvcluster://${cluster.metadata.namespace}/${storeOf(cluster).name}/${member}`];
 }
 
 const peerEnvironment: readonly JsonObject[] = [

@@ -1,4 +1,5 @@
 /** The actions of a plan. Each is idempotent, so the next pass can finish an interrupted one. */
+import type { ShardAddress, ShardingRequest } from "@kvcluster/protocol";
 import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
 import type { RecoveredIds } from "../observed.ts";
@@ -56,6 +57,10 @@ export type KubeAction =
       readonly object: KubeObject;
       readonly why: string;
     }
+  /** Creates a shard's KVCluster if `uid` is null, and otherwise replaces its whole spec. */
+  | { readonly type: "writeShard"; readonly object: KubeObject; readonly uid: string | null }
+  /** Planned only if shard 0 has confirmed in this pass that its map lacks the shard. */
+  | { readonly type: "deleteShardObject"; readonly object: KubeObject; readonly why: string }
   /** Grows a claim, or reverts a resize that hasn't happened yet. */
   | { readonly type: "resizeClaim"; readonly claim: string; readonly size: string }
   /**
@@ -98,7 +103,7 @@ export type KubeAction =
       readonly uid: string;
       readonly recovered: RecoveredIds;
     }
-  /** Labels a claim that a recovery has replaced. It is no longer deleted with the KVCluster. */
+  /** Labels a claim that no node will use again. It is no longer deleted with the KVCluster. */
   | { readonly type: "supersedeClaim"; readonly claim: string; readonly uid: string }
   /** Executed only after the store has confirmed that `member` isn't a member. */
   | {
@@ -133,6 +138,13 @@ export type StoreAction =
    * scale-down that is canceled needs no cleanup.
    */
   | { readonly type: "drainNode"; readonly pod: string; readonly why: string }
+  | { readonly type: "configureShards"; readonly request: ShardingRequest; readonly why: string }
+  /** Makes the map name the clusters that recoveries have created. `shards` starts with shard 0. */
+  | {
+      readonly type: "recoverShards";
+      readonly shards: readonly ShardAddress[];
+      readonly why: string;
+    }
   | { readonly type: "updateAddresses"; readonly member: string; readonly nodeId: number };
 
 export type Action = KubeAction | StoreAction;

@@ -41,6 +41,13 @@ export const stallsAfterMs = {
  * notices a lost machine well within that time, so pods that are still ready have a quorum.
  */
 export const READY_PODS_WAIT_MS = 300_000;
+/**
+ * A shard is deleted this long after it has left the map. By then its pods are out of the Service,
+ * and an earlier request to add it has passed its deadline.
+ */
+export const SHARD_REMOVED_AFTER_MS = 20_000;
+/** How long the dry run of sharding lists a client. It covers weekly jobs. */
+export const DRY_RUN_WINDOW_MS: number = 7 * 86_400_000;
 /** Replacements are counted over this window. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 

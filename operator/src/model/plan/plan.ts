@@ -3,6 +3,7 @@
  * reconciled first. Then the first step that can act does (steps/steps.ts). At most one action
  * changes the store, and it comes last.
  */
+
 import type { Observed, OperatorDefaults } from "../observed.ts";
 import type { Action, Plan } from "./action.ts";
 import { type ChildrenPlanner, planOwnChildren, touchesStatefulSet } from "./children/children.ts";
@@ -11,8 +12,13 @@ import { withInheritedStatus } from "./facts/recreation.ts";
 import { requeueMs } from "./limits.ts";
 import { planRequests } from "./recovery/requests.ts";
 import { withCurrentGeneration } from "./recovery/volume-generation.ts";
+import { spreadLeader } from "./sharding/leaders.ts";
+import { planShards, type ShardsPlan } from "./sharding/plan.ts";
+import { findAvailable } from "./status/available.ts";
 import { conditionOf } from "./status/condition.ts";
 import { statusEventsOf } from "./status/events.ts";
+import { findProgressing } from "./status/progressing.ts";
+import type { StatusSources } from "./status/status.ts";
 import { statusOf } from "./status/status.ts";
 import { runSteps } from "./steps/steps.ts";
 
@@ -50,15 +56,22 @@ export function createPlanner(
     const children = planChildren(observed, defaults, wants);
     const current = withoutStaleRevision(facts, touchesStatefulSet(children.actions));
     const outcome = runSteps(current);
-    const status = statusOf(facts, { outcome, children, image: imageToKeep(image, current) });
+    const shards = planSharding(observed, facts, { outcome, children, image });
+    const kept = imageToKeep(image, current);
+    const status = statusOf(facts, {
+      outcome,
+      children,
+      image: kept,
+      shardProgress: shards.progress,
+    });
     // Before the nodes are queried, they all appear unreachable, so no Events are recorded.
     const statusEvents = facts.hasQueriedNodes ? statusEventsOf(facts, status, outcome) : [];
-    const acts: readonly Action[] = outcome.act?.actions ?? [];
+    const acts: readonly Action[] = outcome.act?.actions ?? shards.requests;
     const requests = planRequests(facts, observed.restores);
     const { bookkeeping = [] } = children;
-    const actions = cluster.spec.paused
+    const actions = facts.spec.paused
       ? []
-      : [...requests, ...children.actions, ...bookkeeping, ...acts];
+      : [...requests, ...children.actions, ...bookkeeping, ...shards.actions, ...acts];
     return {
       actions,
       events: outcome.act?.events ?? [],
@@ -67,6 +80,17 @@ export function createPlanner(
       requeueAfterMs: requeueOf(actions, status),
     };
   };
+}
+
+/** A parent manages its shards, and a shard places its leader. */
+function planSharding(observed: Observed, facts: Facts, sources: StatusSources): ShardsPlan {
+  const { sharding } = facts;
+  const nothing = { actions: [], requests: [], progress: null };
+  if (sharding === null && observed.parent === undefined) return nothing;
+  const available = findAvailable(facts, sources.children);
+  const isSettled = findProgressing(facts, { ...sources, available }).reason === "AsSpecified";
+  if (sharding !== null) return planShards({ facts, sharding, image: sources.image, isSettled });
+  return isSettled ? { ...nothing, requests: spreadLeader(facts, observed.parent) } : nothing;
 }
 
 /**
@@ -106,6 +130,7 @@ function requeueOf(actions: readonly Action[], status: Plan["status"]): number {
   if (actions.length > 0) return requeueMs.acted;
   if (conditionOf(status, "Progressing")?.status === "True") return requeueMs.waiting;
   if (conditionOf(status, "Available")?.status !== "True") return requeueMs.waiting;
+  if (status.sharding?.move !== undefined) return requeueMs.waiting;
   if (conditionOf(status, "Degraded")?.status === "True") return requeueMs.degraded;
   return requeueMs.settled;
 }

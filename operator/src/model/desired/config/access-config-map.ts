@@ -5,8 +5,9 @@
  */
 
 import type { KubeObject } from "../../kube-object.ts";
-import { childNames, ISSUER_ANNOTATION } from "../../names.ts";
+import { ISSUER_ANNOTATION } from "../../names.ts";
 import type { IssuerView, Observed } from "../../observed.ts";
+import { namesOf } from "../../store.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { isJsonObject } from "../json.ts";
 import { childMetadata } from "../metadata.ts";
@@ -19,7 +20,7 @@ export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
   return {
     apiVersion: "v1",
     kind: "ConfigMap",
-    metadata: childMetadata(cluster, childNames(cluster.metadata.name).accessConfigMap, {
+    metadata: childMetadata(cluster, namesOf(cluster).accessConfigMap, {
       annotations: isShared ? { [ISSUER_ANNOTATION]: issuer.issuers.join(" ") } : {},
     }),
     data: {
@@ -36,7 +37,7 @@ export function buildAccessConfigMap(inputs: DesiredInputs): KubeObject {
  */
 export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView {
   if (issuer.type === "known" && issuer.isPartial !== true) return issuer;
-  const live = children.get(`ConfigMap/${childNames(cluster.metadata.name).accessConfigMap}`);
+  const live = children.get(`ConfigMap/${namesOf(cluster).accessConfigMap}`);
   const remembered = live?.metadata.annotations?.[ISSUER_ANNOTATION];
   const issuers = remembered?.split(" ") ?? [];
   const data = live?.["data"];

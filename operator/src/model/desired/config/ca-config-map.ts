@@ -5,12 +5,12 @@
  */
 
 import type { KubeObject } from "../../kube-object.ts";
-import { childNames } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
+import { namesOf } from "../../store.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { valueAt } from "../json.ts";
 import { retainedMetadata } from "../metadata.ts";
-import { certificateSecretName, hasTls } from "../tls.ts";
+import { certificateSecretName, hasTls, podsOfStore } from "../tls.ts";
 
 const KEY = "ca.crt";
 
@@ -21,7 +21,7 @@ export function caConfigMaps({ cluster, caCerts = "" }: DesiredInputs): readonly
     {
       apiVersion: "v1",
       kind: "ConfigMap",
-      metadata: retainedMetadata(cluster, childNames(cluster.metadata.name).caConfigMap),
+      metadata: retainedMetadata(cluster, namesOf(cluster).caConfigMap),
       data: { [KEY]: caCerts },
     },
   ];
@@ -31,7 +31,7 @@ type Present = Pick<Observed, "cluster" | "children" | "certificates">;
 
 /** PEM. Empty: nothing is published yet. */
 function publishedCaCerts({ cluster, children }: Present): string {
-  const { caConfigMap } = childNames(cluster.metadata.name);
+  const { caConfigMap } = namesOf(cluster);
   const text = valueAt(children.get(`ConfigMap/${caConfigMap}`), "data", KEY);
   return typeof text === "string" ? text : "";
 }
@@ -46,7 +46,8 @@ function certificatesIn(pem: string): readonly string[] {
  * With nothing new to publish, the ConfigMap keeps its contents, and only its metadata is updated.
  */
 export function caCertsToPublish(observed: Observed): string {
-  const { cluster, pods, certificates } = observed;
+  const { cluster, certificates } = observed;
+  const pods = podsOfStore(observed);
   const next = hasTls(cluster) ? (certificates?.caCertsText ?? "") : "";
   if (next === "") return publishedCaCerts(observed);
   const name = certificateSecretName(cluster);

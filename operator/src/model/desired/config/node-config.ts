@@ -2,10 +2,12 @@
  * The nodes' configuration file, with the settings that are the same for all of them
  * (docs/reference/configuration.md). A node's name and addresses come from its environment.
  */
+
 import { KEY_BYTES_MAX_MAX } from "../../api/settings-schema.ts";
 import type { IssuerSpec, KVCluster, SettingsSpec } from "../../api/types.ts";
 import { ADMIN_ISSUER, paths, ports } from "../../names.ts";
 import type { IssuerView } from "../../observed.ts";
+import { shardNumberOf, storeOf } from "../../store.ts";
 import type { JsonObject } from "../json.ts";
 
 /** A node finishes what is in flight for so long at SIGTERM, ms; the pod's grace holds it. */
@@ -41,7 +43,8 @@ const adminKey: AuthKey = {
 };
 
 /** Projected service-account tokens; none while the API server's issuer is unknown. */
-function kubernetesKeys({ metadata, spec }: KVCluster, issuer: IssuerView): readonly AuthKey[] {
+function kubernetesKeys(cluster: KVCluster, issuer: IssuerView): readonly AuthKey[] {
+  const { metadata, spec } = cluster;
   if (!spec.auth.serviceAccountTokens || issuer.type === "unknown") return [];
   const { audiences } = spec.auth;
   return issuer.issuers.map((url, i) => ({
@@ -49,7 +52,8 @@ function kubernetesKeys({ metadata, spec }: KVCluster, issuer: IssuerView): read
     name: i === 0 ? "kubernetes" : `kubernetes/${i + 1}`,
     jwksFile: paths.jwks,
     issuer: url,
-    audiences: audiences.length > 0 ? audiences : [`${metadata.namespace}/${metadata.name}`],
+    audiences:
+      audiences.length > 0 ? audiences : [`${metadata.namespace}/${storeOf(cluster).name}`],
     grants: "policies",
     optional: true,
   }));
@@ -88,7 +92,9 @@ function limitsOf({ limits }: SettingsSpec): JsonObject {
 export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
   const { raft, auth, encryption, logLevel, settings = {} } = cluster.spec;
   const { storage, compaction, audit } = settings;
+  const shard = shardNumberOf(cluster);
   return {
+    ...(shard === null ? {} : { sharding: { shard } }),
     ...limitsOf(settings),
     ...(storage === undefined ? {} : { storage }),
     ...(compaction === undefined ? {} : { compaction }),

@@ -1,7 +1,7 @@
 /** ServiceMonitor NAME: Prometheus scrapes every node, ready or not, by the headless Service. */
 import type { KVCluster } from "../../api/types.ts";
 import type { KubeObject } from "../../kube-object.ts";
-import { CLUSTER_LABEL, childNames, SERVICE_LABEL } from "../../names.ts";
+import { childNames, SERVICE_LABEL, STORE_LABEL } from "../../names.ts";
 import { childMetadata } from "../metadata.ts";
 import { CLUSTER_SERIES_LABEL } from "./series.ts";
 
@@ -13,7 +13,7 @@ export function buildServiceMonitor(cluster: KVCluster): KubeObject {
     kind: "ServiceMonitor",
     metadata: childMetadata(cluster, childNames(name).serviceMonitor, { labels }),
     spec: {
-      selector: { matchLabels: { [CLUSTER_LABEL]: name, [SERVICE_LABEL]: "peers" } },
+      selector: { matchLabels: { [STORE_LABEL]: name, [SERVICE_LABEL]: "peers" } },
       endpoints: [
         {
           port: "metrics",

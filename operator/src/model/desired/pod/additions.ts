@@ -57,7 +57,9 @@ function removalOf(intent: unknown, live: unknown): unknown {
   }
   if (!isJsonObject(intent) || !isJsonObject(live)) return undefined;
   const added = Object.keys(live).filter((name) => intent[name] === undefined);
-  return added.length === 0 ? undefined : Object.fromEntries(added.map((name) => [name, null]));
+  if (added.length === 0) return undefined;
+  // With our own entries: a selector that only lost some would match other clusters for a moment.
+  return { ...intent, ...Object.fromEntries(added.map((name) => [name, null])) };
 }
 
 function nest([field, ...rest]: Path, value: unknown): JsonObject {

@@ -5,18 +5,24 @@
  * Pods prefer different Kubernetes nodes and zones. That is never required, so a single Kubernetes
  * node works too. `spec.podTemplate` can replace these rules.
  */
+
 import type { KVCluster } from "../../api/types.ts";
 import {
+  CLUSTER_LABEL,
   CONFIG_ANNOTATION,
   childLabels,
-  childNames,
+  INSTANCE_LABEL,
+  PARENT_RESTART_ANNOTATION,
   RESTART_ANNOTATION,
   SCHEME_ANNOTATION,
+  SHARD_LABEL,
   selectorLabels,
 } from "../../names.ts";
+import { isShard, namesOf, shardNumberOf, storeLabels, storeOf } from "../../store.ts";
 import { nodeConfig } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import type { JsonObject } from "../json.ts";
+import { isJsonObject } from "../json.ts";
 import { stableHash } from "../stable-hash.ts";
 import { schemeOf } from "../tls.ts";
 import { buildNodeContainer } from "./node-container.ts";
@@ -51,7 +57,7 @@ export function podSecurityContext({ spec }: KVCluster): JsonObject {
 export function basePodSpec(cluster: KVCluster): JsonObject {
   const { imagePullSecrets } = cluster.spec.podTemplate;
   return {
-    serviceAccountName: childNames(cluster.metadata.name).serviceAccount,
+    serviceAccountName: namesOf(cluster).serviceAccount,
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     securityContext: podSecurityContext(cluster),
@@ -64,10 +70,18 @@ export function buildPodTemplate(inputs: DesiredInputs): JsonObject {
   const { cluster, issuer, restartedAt } = inputs;
   const { labels, annotations, initContainers, containers = [] } = cluster.spec.podTemplate;
   const adapt = (container: JsonObject): JsonObject => withCurrentVolume(cluster, container);
+  const shard = shardNumberOf(cluster);
+  const { restartedAt: parentRestart } = cluster.spec.shardOf ?? {};
   return {
     metadata: {
-      labels: { ...labels, ...childLabels(cluster.metadata.name) },
+      labels: {
+        ...labels,
+        ...childLabels(cluster.metadata.name),
+        ...storeLabels(cluster),
+        ...(shard === null ? {} : { [SHARD_LABEL]: String(shard) }),
+      },
       annotations: {
+        ...(parentRestart === undefined ? {} : { [PARENT_RESTART_ANNOTATION]: parentRestart }),
         ...(restartedAt === undefined ? {} : { [RESTART_ANNOTATION]: restartedAt }),
         ...annotations,
         [CONFIG_ANNOTATION]: stableHash(nodeConfig(cluster, issuer)),
@@ -108,13 +122,32 @@ function defaultConstraints(name: string): readonly JsonObject[] {
   }));
 }
 
+/** A user's rules select the parent's pods by name. In a shard, they must select its own. */
+function forOwnPods(cluster: KVCluster, rules: unknown): unknown {
+  if (!isShard(cluster)) return rules;
+  if (Array.isArray(rules)) return rules.map((rule) => forOwnPods(cluster, rule));
+  if (!isJsonObject(rules)) return rules;
+  const namesCluster = (key: unknown): boolean => key === INSTANCE_LABEL || key === CLUSTER_LABEL;
+  const rename = (name: unknown): unknown =>
+    name === storeOf(cluster).name ? cluster.metadata.name : name;
+  const { key, values } = rules;
+  if (namesCluster(key) && Array.isArray(values)) return { ...rules, values: values.map(rename) };
+  const fields = Object.entries(rules).map(([field, value]) => [
+    field,
+    namesCluster(field) ? rename(value) : forOwnPods(cluster, value),
+  ]);
+  return Object.fromEntries(fields);
+}
+
 /** The fields of the pod's spec that decide where it runs. */
-export function placement({ metadata, spec }: KVCluster): JsonObject {
+export function placement(cluster: KVCluster): JsonObject {
+  const { metadata, spec } = cluster;
   const { affinity, topologySpreadConstraints, nodeSelector, tolerations, priorityClassName } =
     spec.podTemplate;
   return {
-    affinity: affinity ?? defaultAffinity(metadata.name),
-    topologySpreadConstraints: topologySpreadConstraints ?? defaultConstraints(metadata.name),
+    affinity: forOwnPods(cluster, affinity) ?? defaultAffinity(metadata.name),
+    topologySpreadConstraints:
+      forOwnPods(cluster, topologySpreadConstraints) ?? defaultConstraints(metadata.name),
     ...(nodeSelector === undefined ? {} : { nodeSelector }),
     ...(tolerations === undefined ? {} : { tolerations }),
     ...(priorityClassName === undefined ? {} : { priorityClassName }),

@@ -1,13 +1,14 @@
 /** The volumes and mounts of a node: its data, its configuration and its Secrets. */
+
 import type { KVCluster, NamedPiece } from "../../api/types.ts";
 import {
   CLAIM_TEMPLATE,
-  childNames,
   claimTemplateName,
   NAME_VARIABLE,
   paths,
   TLS_VOLUME,
 } from "../../names.ts";
+import { namesOf } from "../../store.ts";
 import { issuerFile } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { isJsonObject, type JsonObject } from "../json.ts";
@@ -49,7 +50,7 @@ const PEER_KEYS_NAME = "peer-keys";
 
 /** Certificates and keys apart: a pod sees all certificates, and no key but its own. */
 function peerTlsVolumes(cluster: KVCluster): readonly JsonObject[] {
-  const { peerCertificatesSecret } = childNames(cluster.metadata.name);
+  const { peerCertificatesSecret } = namesOf(cluster);
   const filesOf = (end: string): readonly string[] => memberNames(cluster).map((n) => n + end);
   return [
     secret(PEER_TLS_NAME, peerCertificatesSecret, "ca.crt", ...filesOf(".crt")),
@@ -72,12 +73,12 @@ function issuerVolumes({ spec }: KVCluster): readonly JsonObject[] {
 }
 
 /** Name of the Secret with the key ring: the user's own, or the generated one. */
-export function keyRingSecretName({ metadata, spec }: KVCluster): string {
-  return spec.encryption.secretName ?? childNames(metadata.name).keyRingSecret;
+export function keyRingSecretName(cluster: KVCluster): string {
+  return cluster.spec.encryption.secretName ?? namesOf(cluster).keyRingSecret;
 }
 
 export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
-  const names = childNames(cluster.metadata.name);
+  const names = namesOf(cluster);
   return [
     configMap("config", names.configMap),
     configMap("access", names.accessConfigMap),

@@ -3,6 +3,7 @@
  * deletes those that are no longer wanted, and resizes claims. It sends no request to the store, so
  * an outage of the store doesn't block it.
  */
+
 import { childKey, desiredChildren } from "../../desired/children.ts";
 import { issuerErrors, knownIssuer } from "../../desired/config/access-config-map.ts";
 import { caCertsToPublish } from "../../desired/config/ca-config-map.ts";
@@ -13,9 +14,9 @@ import { additionsTo } from "../../desired/pod/additions.ts";
 import { mountErrors } from "../../desired/pod/volumes.ts";
 import { describeMutation, isAccepted } from "../../desired/webhook-changes.ts";
 import type { KubeObject } from "../../kube-object.ts";
-import { childNames } from "../../names.ts";
 import type { Observed, ObservedClaim, OperatorDefaults } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
+import { isShard, namesOf, storeOf } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
 import { findObjectProblems, whyUnroutable } from "../facts/object-health.ts";
 import { restartedAtOf } from "../facts/recreation.ts";
@@ -124,10 +125,7 @@ export function planChildren(
   desired: readonly KubeObject[],
 ): readonly KubeAction[] {
   return [
-    ...planSecrets(observed),
-    ...planCertificates(observed),
-    ...planKeyRotation(observed),
-    ...planPasswords(observed),
+    ...(isShard(observed.cluster) ? [] : planAllSecrets(observed)),
     ...desired.flatMap((object) => planChild(observed, object)),
     ...planRemovals(observed, desired),
     ...planOwnership(observed),
@@ -136,13 +134,18 @@ export function planChildren(
   ];
 }
 
+function planAllSecrets(observed: Observed): readonly KubeAction[] {
+  const planners = [planSecrets, planCertificates, planKeyRotation, planPasswords];
+  return planners.flatMap((planner) => planner(observed));
+}
+
 /** The uid of the controller of an object; null when it has none. */
 function controllerOf({ metadata }: KubeObject): string | null {
   return metadata.ownerReferences?.find(({ controller }) => controller === true)?.uid ?? null;
 }
 
 function isOurs({ cluster }: Observed, live: KubeObject): boolean {
-  return controllerOf(live) === cluster.metadata.uid;
+  return controllerOf(live) === storeOf(cluster).uid;
 }
 
 /**
@@ -223,7 +226,7 @@ function planReplacement(
 
 /** Children that the spec or the API server's kinds can switch off: `KIND/NAME`. */
 function optionalChildren({ cluster, capabilities }: Observed): readonly string[] {
-  const names = childNames(cluster.metadata.name);
+  const names = namesOf(cluster);
   return [
     `NetworkPolicy/${names.networkPolicy}`,
     `ConfigMap/${names.dashboard}`,

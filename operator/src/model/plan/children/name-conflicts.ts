@@ -2,8 +2,10 @@
  * Secrets and volume claims of others that have the name of one of ours. They are left alone, and
  * no pod may start with them: the StatefulSet would mount them by name.
  */
+
 import { CLUSTER_LABEL, childLabels } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
+import { storeOf } from "../../store.ts";
 
 /**
  * What to do about each, in words. Never to delete it: it may be ours and have lost its label.
@@ -13,7 +15,7 @@ export function nameConflicts({ cluster, unmanaged }: Observed): readonly string
   return [...unmanaged].sort().map((key) => {
     const [kind = "", object = ""] = key.split("/");
     const labels = Object.entries(
-      kind === "Secret" ? { [CLUSTER_LABEL]: name } : childLabels(name),
+      kind === "Secret" ? { [CLUSTER_LABEL]: storeOf(cluster).name } : childLabels(name),
     );
     const command = labels.map(([label, value]) => `${label}=${value}`).join(" ");
     return (

@@ -3,10 +3,12 @@
  * owner reference makes them go, none lets them stay. The same action sets their labels and
  * annotations, among them those that exclude them from pruning.
  */
+
 import type { KVCluster, Retention } from "../../api/types.ts";
 import { isOwnedByRetention } from "../../desired/metadata.ts";
 import { describeMutation, explains } from "../../desired/webhook-changes.ts";
 import type { Observed, ObservedClaim, ObservedOwnership } from "../../observed.ts";
+import { isShard } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
 import { neededSecrets } from "../secrets/secrets.ts";
@@ -23,7 +25,10 @@ export function appliedRetention(observed: Observed): Retention {
   const isLeft = planOwnership(observed).some(
     (action) => action.type === "setOwned" && !action.isOwned && owned.includes(action.name),
   );
-  return isLeft ? "Delete" : cluster.spec.storage.retention.whenDeleted;
+  const ownsShards = observed.shards?.some((shard) => shard.claims.some(({ isOwned }) => isOwned));
+  return isLeft || (ownsShards && cluster.status?.whenDeleted !== "Retain")
+    ? "Delete"
+    : cluster.spec.storage.retention.whenDeleted;
 }
 
 export function planOwnership(observed: Observed): readonly KubeAction[] {
@@ -64,6 +69,7 @@ function generatedSecrets({
   certificates,
   passwords,
 }: Observed): readonly ObservedOwnership[] {
+  if (isShard(cluster)) return [];
   return [
     ...neededSecrets(cluster).flatMap(({ name, contents }) =>
       contents === null ? [] : (secrets.get(name) ?? []),

@@ -2,6 +2,7 @@
  * Facts derived once from an observation: the leader, the members and their health, and the pod,
  * claim and node of each ordinal. Steps and conditions read these instead of `Observed`.
  */
+
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type {
   EncryptionStatus,
@@ -26,8 +27,10 @@ import { type Recovery, recoveryOf } from "../recovery/state.ts";
 import { tlsStatusOf } from "../secrets/certificates.ts";
 import { encryptionStatusOf } from "../secrets/key-rotation.ts";
 import { startErrors } from "../secrets/secrets.ts";
+import { type ShardingFacts, shardingOf } from "../sharding/facts.ts";
 import { type Instance, instancesOf } from "./instances.ts";
 import { type MemberFact, membersOf } from "./members.ts";
+import { whyPaused } from "./paused.ts";
 import { inheritedStatus } from "./recreation.ts";
 import { extraMembers, storageMoveOf } from "./storage-move.ts";
 import { storeViewsOf } from "./store-views.ts";
@@ -81,6 +84,10 @@ export interface Facts {
   readonly restore: RestoreState | null;
   readonly restorePod: ObservedRestorePod | null;
   readonly recovery: Recovery | null;
+  /** Why `spec.paused` is in effect. Null: it isn't. */
+  readonly whyPaused: string | null;
+  /** Null unless it is the parent of a sharded store. */
+  readonly sharding: ShardingFacts | null;
 }
 
 export function quorumOf(voters: number): number {
@@ -97,9 +104,12 @@ export function factsOf(observed: Observed): Facts {
   const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);
   const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
+  const pause = whyPaused(observed);
   return {
     cluster,
-    spec: { ...cluster.spec, replicas: wanted },
+    spec: { ...cluster.spec, replicas: wanted, paused: pause !== null },
+    whyPaused: pause,
+    sharding: shardingOf(observed, store),
     now: observed.now,
     hasQueriedNodes: observed.nodes.length > 0 || observed.pods.every(({ ip }) => ip === null),
     clusterId: store.clusterId,

@@ -116,11 +116,16 @@ export function describeInstance({ name, pod, node, state }: Instance): string {
   if (state === "unreachable") return `${name} does not respond`;
   if (state === "incompatible") return `${name} needs a newer image: ${reasonsOf(node)}`;
   if (state !== "joined") return `${name} is ${state}`;
+  if (isDetached({ node })) return `${name} waits for its shard to join the store`;
   if (!pod.isReady && node?.type === "responded" && node.isReady) {
     return `pod ${name} is not ready, although its node is`;
   }
   const reasons = reasonsOf(node).replaceAll(/\b\d+\b/g, "N");
   return `${name} is not ready${reasons === "" ? "" : `: ${reasons}`}`;
+}
+
+export function isDetached({ node }: Pick<Instance, "node">): boolean {
+  return node?.type === "responded" && node.isDetached === true;
 }
 
 function reasonsOf(node: NodeView | null): string {

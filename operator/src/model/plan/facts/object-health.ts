@@ -2,30 +2,35 @@
  * What Kubernetes reports about the objects that the operator owns. An object can match its intent
  * and still not work: a load balancer gets no address, or a volume never grows.
  */
+
 import { isJsonObject, valueAt } from "../../desired/json.ts";
 import type { KubeObject } from "../../kube-object.ts";
-import { childLabels, childNames, INSTANCE_LABEL, ports } from "../../names.ts";
+import { childLabels, INSTANCE_LABEL, ports, STORE_LABEL } from "../../names.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
 import { compareQuantities } from "../../quantity.ts";
+import { namesOf, sharedChildren, storeLabels } from "../../store.ts";
 import { DEGRADED_AFTER_MS, PROVISIONED_WITHIN_MS, stallsAfterMs } from "../limits.ts";
 import type { Problem } from "../status/condition.ts";
 import type { Facts } from "./facts.ts";
 
 /** Why the Service for clients can't reach the pods. Returns null if it can. */
 export function whyUnroutable(observed: Observed): string | null {
-  return serviceError(observed, childNames(observed.cluster.metadata.name).clientService);
+  return serviceError(observed, namesOf(observed.cluster).clientService);
 }
 
 function serviceError({ cluster, children }: Observed, name: string): string | null {
   const service = children.get(`Service/${name}`);
   if (service === undefined) return `Service ${name} is missing`;
-  const { statefulSet } = childNames(cluster.metadata.name);
+  const { statefulSet } = namesOf(cluster);
   const template = valueAt(children.get(`StatefulSet/${statefulSet}`), "spec", "template");
-  const labels = valueAt(template, "metadata", "labels") ?? childLabels(cluster.metadata.name);
+  const labels = valueAt(template, "metadata", "labels") ?? {
+    ...childLabels(cluster.metadata.name),
+    ...storeLabels(cluster),
+  };
   const selector = valueAt(service, "spec", "selector");
   const selectsPods =
     isJsonObject(selector) &&
-    selector[INSTANCE_LABEL] !== undefined &&
+    (selector[STORE_LABEL] ?? selector[INSTANCE_LABEL]) !== undefined &&
     Object.entries(selector).every(([label, value]) => valueAt(labels, label) === value);
   if (!selectsPods) return `the selector of Service ${name} doesn't match the cluster's pods`;
   const hasPort = listAt(service, "spec", "ports").some((port) => {
@@ -42,7 +47,7 @@ function listAt(object: KubeObject, ...path: readonly string[]): readonly unknow
 
 /** Problems of all children except pods, claims and Secrets. */
 export function findObjectProblems(observed: Observed): readonly Problem[] {
-  const { clientService, headlessService } = childNames(observed.cluster.metadata.name);
+  const { clientService, headlessService } = namesOf(observed.cluster);
   const services = [clientService, headlessService].flatMap((name): readonly Problem[] => {
     const message = serviceError(observed, name);
     if (message === null) return [];
@@ -51,7 +56,7 @@ export function findObjectProblems(observed: Observed): readonly Problem[] {
   });
   const others = [...observed.children].flatMap(([key, object]): readonly Problem[] => {
     const error = objectError(object);
-    if (error === null) return [];
+    if (error === null || sharedChildren(observed.cluster).includes(key)) return [];
     const message = `${object.kind} ${object.metadata.name} ${error}`;
     const grace = { symptom: `ObjectFailing/${key}`, ms: PROVISIONED_WITHIN_MS };
     return [{ reason: "ObjectFailing", message, grace }];

@@ -1,17 +1,18 @@
 /** The certificates of the nodes: which there are, when they are renewed and when they expire. */
+
 import type { KVCluster, TlsStatus } from "../../api/types.ts";
 import { valueAt } from "../../desired/json.ts";
 import {
   CLIENTS_CERTIFICATE,
   certificateSecretName,
+  certifiedMembers,
   FOREIGN_CERTIFICATE,
-  memberNames,
   needsClientsCertificate,
   tlsModeOf,
   usedModeOf,
 } from "../../desired/tls.ts";
-import { childNames } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
+import { isShard, namesOf } from "../../store.ts";
 import { formatTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import { durationMs, type Lifetime, planRenewal, type RenewalWants } from "./renewal.ts";
@@ -23,7 +24,7 @@ export function renewalWants(cluster: KVCluster, now: number): RenewalWants {
     lifetimeMs: durationMs(cluster.spec.tls.certificateLifetime),
     names: [
       ...(needsClientsCertificate(cluster) ? [CLIENTS_CERTIFICATE] : []),
-      ...memberNames(cluster),
+      ...certifiedMembers(cluster),
     ],
   };
 }
@@ -32,7 +33,7 @@ export function planCertificates(observed: Observed): readonly KubeAction[] {
   const { cluster, certificates, now, unmanaged } = observed;
   const wants = renewalWants(cluster, now);
   if (certificates === undefined) return [];
-  const own = childNames(cluster.metadata.name);
+  const own = namesOf(cluster);
   const names = [own.caSecret, own.certificateSecret, own.peerCertificatesSecret];
   if (names.some((name) => unmanaged.has(`Secret/${name}`))) return [];
   const renewal = planRenewal(certificates, wants);
@@ -43,7 +44,7 @@ export function planCertificates(observed: Observed): readonly KubeAction[] {
 export function certificateErrors({ cluster, certificates, now }: Observed): readonly string[] {
   if (certificates === undefined) return [];
   const present = new Set(certificates.certificates.map(({ name }) => name));
-  const own = childNames(cluster.metadata.name);
+  const own = namesOf(cluster);
   const secretOf = (name: string): string =>
     name === CLIENTS_CERTIFICATE ? own.certificateSecret : own.peerCertificatesSecret;
   const missing = renewalWants(cluster, now).names.filter((name) => !present.has(name));
@@ -66,7 +67,7 @@ export function certManagerErrors({
   capabilities,
   children,
 }: Observed): readonly string[] {
-  if (tlsModeOf(cluster) !== "CertManager") return [];
+  if (tlsModeOf(cluster) !== "CertManager" || isShard(cluster)) return [];
   if (capabilities.certificate !== true) {
     return [
       "spec.tls.mode is CertManager, but the Certificate CRD is missing: install cert-manager",
@@ -82,8 +83,9 @@ export function certManagerErrors({
   return [`Certificate ${name} isn't ready: ${why}`];
 }
 
-export function tlsStatusOf({ cluster, certificates, pods }: Observed): TlsStatus {
-  const mode = usedModeOf({ cluster, pods });
+export function tlsStatusOf(observed: Observed): TlsStatus {
+  const { certificates } = observed;
+  const mode = usedModeOf(observed);
   const wanted = mode === "Operator" ? CLIENTS_CERTIFICATE : FOREIGN_CERTIFICATE;
   const shown = certificates?.certificates.find(({ name }) => name === wanted);
   if (mode === "Disabled" || shown === undefined) return { mode };

@@ -4,8 +4,9 @@ import type { KVCluster } from "../../api/types.ts";
 import { isOwnedByRetention } from "../../desired/metadata.ts";
 import { keyRingSecretName } from "../../desired/pod/volumes.ts";
 import { certificateSecretName, hasForeignCertificate } from "../../desired/tls.ts";
-import { childLabels, childNames, paths } from "../../names.ts";
+import { childLabels, paths } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
+import { namesOf } from "../../store.ts";
 import type { CreateSecretAction, KubeAction } from "../action.ts";
 import { nameConflicts } from "../children/name-conflicts.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
@@ -26,7 +27,7 @@ export interface NeededSecret {
 
 /** Every Secret without which no pod starts. */
 export function neededSecrets(cluster: KVCluster): readonly NeededSecret[] {
-  const names = childNames(cluster.metadata.name);
+  const names = namesOf(cluster);
   const isOwn = cluster.spec.encryption.secretName === undefined;
   return [
     { name: names.authSecret, key: "jwt-secret", contents: "jwtSecret" },

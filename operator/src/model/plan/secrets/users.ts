@@ -2,12 +2,14 @@
  * The passwords of `spec.auth.users`. Each user has a Secret with its password and the hashes. The
  * nodes get only the hashes, in their policies file, so no node waits for these Secrets.
  */
+
 import type { User } from "@kvcluster/protocol";
 import type { UserSpec } from "../../api/types.ts";
 import { valueAt } from "../../desired/json.ts";
 import { hashText } from "../../desired/stable-hash.ts";
-import { childNames, userSecretName } from "../../names.ts";
+import { userSecretName } from "../../names.ts";
 import type { Observed, ObservedPassword } from "../../observed.ts";
+import { namesOf } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
 
 /** Minimum time between the two marks on a pod. */
@@ -84,7 +86,7 @@ export function planAccessRefresh(observed: Observed): readonly KubeAction[] {
 }
 
 function publishedFile({ cluster, children }: Observed): string {
-  const live = children.get(`ConfigMap/${childNames(cluster.metadata.name).accessConfigMap}`);
+  const live = children.get(`ConfigMap/${namesOf(cluster).accessConfigMap}`);
   return String(valueAt(live, "data", "policies.yaml") ?? "{}");
 }
 

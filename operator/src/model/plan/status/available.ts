@@ -1,5 +1,7 @@
 /** Can clients of the Service read and write? The operator only reports this condition. */
+
 import { selectorLabels } from "../../names.ts";
+import { isShard } from "../../store.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/availability.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
@@ -38,7 +40,8 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   }
   if (isDataLost(facts)) {
     const what = `every node is blank, and the store was ${clusterId}`;
-    return unavailable("DataLost", `${what}. ${RECOVERY}`);
+    const isSharded = isShard(facts.cluster) || facts.sharding !== null;
+    return unavailable("DataLost", `${what}. ${isSharded ? SHARDED_RECOVERY : RECOVERY}`);
   }
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {
@@ -80,6 +83,10 @@ const RECOVERY =
   "It is never bootstrapped again. To restore a backup, save the key ring's Secret, delete this " +
   "KVCluster and its volume claims, and create it again with spec.bootstrap.restore " +
   "(docs/operations/backup.md)";
+
+const SHARDED_RECOVERY =
+  "It is never bootstrapped again. Keep the other shards, and restore a backup into a new " +
+  "KVCluster (docs/operations/sharding.md)";
 
 /** Every wanted node responded that it has no data, although there was a store. */
 function isDataLost({ clusterId, instances, replicas, spec }: Facts): boolean {

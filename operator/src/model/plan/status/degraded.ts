@@ -1,8 +1,15 @@
 /** The condition Degraded: all problems, even if the store serves. The worst gives the reason. */
+import { storeOf } from "../../store.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { findAlarms, isNodeReady } from "../facts/availability.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
-import { describeInstance, type Instance, isFailing, isStuck } from "../facts/instances.ts";
+import {
+  describeInstance,
+  type Instance,
+  isDetached,
+  isFailing,
+  isStuck,
+} from "../facts/instances.ts";
 import { findVolumeProblems } from "../facts/object-health.ts";
 import { lossOf, whyDataIsAtRisk, whyUnreachable } from "../facts/replacement.ts";
 import { podNotReady } from "../facts/symptoms.ts";
@@ -154,7 +161,9 @@ function findPodProblem(facts: Facts, instance: Instance): Problem | null {
   }
   if (!pod.isReady && isNodeReady(instance)) {
     const grace = { symptom: podNotReady(name), ms: DEGRADED_AFTER_MS };
-    const hint = "check its other containers and its readiness gates";
+    const hint = isDetached(instance)
+      ? `see the conditions of ${storeOf(facts.cluster).name}`
+      : "check its other containers and its readiness gates";
     return { reason: "PodFailing", message: `${message}: ${hint}`, grace, ...stall };
   }
   const member = memberAt(facts, instance);

@@ -2,10 +2,12 @@
  * Events about changes of the status. They are derived from the difference between two statuses,
  * and recorded before the new one is written. So a crash loses none, and a repeated one is merged.
  */
+
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import type { EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { recoveryEvents } from "../recovery/report.ts";
+import { shardEvents } from "../sharding/conditions.ts";
 import { event } from "../steps/step.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { conditionOf } from "./condition.ts";
@@ -31,6 +33,7 @@ export function statusEventsOf(
     ...mutationEvents(before, status),
     ...keyEvents(before, status),
     ...moveEvents(before, status),
+    ...shardEvents(before, status),
   ];
 }
 
@@ -116,7 +119,9 @@ function availabilityEvents(
   if (is.reason === "RecoveryRequired") return [event("RecoveryRequired", is.message)];
   if (is.reason === "DataLost") return [event("DataLost", is.message)];
   if (is.reason === "Hibernated") return [event("Hibernated", is.message)];
-  const hasLeader = ["QuorumHealthy", "NoEndpoints", "WritesRejected"].includes(is.reason);
+  const hasLeader = ["QuorumHealthy", "NoEndpoints", "WritesRejected", "ShardUnavailable"].includes(
+    is.reason,
+  );
   const wasLost = was?.reason === "QuorumLost" || was?.reason === "RecoveryRequired";
   const isBack = hasLeader || is.reason === "NoLeader";
   if (wasLost && isBack) return [event("QuorumRegained", is.message)];
@@ -138,6 +143,8 @@ const DEGRADED_EVENTS: readonly EventReason[] = [
   "WritesFailing",
   "VolumeFailing",
   "ObjectFailing",
+  "ShardDegraded",
+  "ReshardingBlocked",
 ];
 
 function degradedEvents(before: KVClusterStatus, status: KVClusterStatus): readonly EventIntent[] {

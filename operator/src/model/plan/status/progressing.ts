@@ -29,7 +29,7 @@ function findProgress(facts: Facts, { available, outcome, children }: DegradedSo
     return {
       status: "False",
       reason: "Paused",
-      message: "spec.paused is true: the operator makes no changes",
+      message: `${facts.whyPaused}: the operator makes no changes`,
     };
   }
   if (spec.replicas === 0) return findHibernation(facts);

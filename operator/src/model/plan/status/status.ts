@@ -1,4 +1,5 @@
 /** Computes the complete status. It equals the live one if nothing has changed. */
+
 import { statusLimits } from "../../api/status-schema.ts";
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import { selectorLabels } from "../../names.ts";
@@ -8,6 +9,9 @@ import type { MemberFact } from "../facts/members.ts";
 import { restartedAtOf } from "../facts/recreation.ts";
 import { missingOf, replacementsOf, replacingOf } from "../facts/replacement.ts";
 import { hasLasted, leaderless, recordSymptoms } from "../facts/symptoms.ts";
+import { removalGrace } from "../sharding/children.ts";
+import { findShardProblems, findStoreAvailable } from "../sharding/conditions.ts";
+import { shardingStatusOf } from "../sharding/status.ts";
 import type { StepsOutcome } from "../steps/steps.ts";
 import { findAvailable, isLeaderless } from "./available.ts";
 import { type Finding, toCondition } from "./condition.ts";
@@ -20,11 +24,14 @@ export interface StatusSources {
   readonly outcome: StepsOutcome;
   readonly children: ChildrenPlan;
   readonly image: string;
+  /** What the further shards are doing. Null or omitted: nothing. */
+  readonly shardProgress?: Finding<ProgressingReason> | null;
 }
 
 export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus {
   const { cluster, clusterId, members, spec, statefulSet, instances } = facts;
-  const { outcome, children, image } = sources;
+  const { outcome, children, image, shardProgress = null } = sources;
+  const sharding = facts.sharding && shardingStatusOf(facts, facts.sharding);
   const available = findAvailable(facts, children);
   const version = versionOf(facts);
   const restartedAt = restartedAtOf(facts);
@@ -36,7 +43,8 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   const readyReplicas = instances.filter(({ pod }) => pod?.isReady === true).length;
   return {
     observedGeneration: cluster.metadata.generation,
-    ...conditionsOf(facts, { available, outcome, children }),
+    ...conditionsOf(facts, { available, outcome, children }, shardProgress),
+    ...(sharding && { sharding }),
     ...(clusterId === null ? {} : { clusterId }),
     ...lineageOf(cluster.status ?? {}),
     image,
@@ -76,15 +84,23 @@ function lineageOf({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClus
 function conditionsOf(
   facts: Facts,
   sources: DegradedSources,
+  shardProgress: Finding<ProgressingReason> | null,
 ): Pick<KVClusterStatus, "conditions" | "symptoms"> {
-  const { cluster, now } = facts;
-  const { available, outcome } = sources;
+  const { cluster, now, sharding, spec } = facts;
+  const { outcome } = sources;
+  const available = sharding ? findStoreAvailable(sharding, sources.available) : sources.available;
+  const removed = sharding?.shards.filter(({ state }) => state === "Removing") ?? [];
   const history = { live: cluster.status ?? {}, generation: cluster.metadata.generation, now };
-  const suspected = findProblems(facts, sources);
+  const suspected = [
+    ...findProblems(facts, sources),
+    ...(sharding && spec.replicas > 0 ? findShardProblems(sharding) : []),
+  ];
   const problems = suspected.filter(
     ({ grace }) => grace === undefined || hasLasted(history, grace),
   );
-  const progressing = findProgressing(facts, sources);
+  const own = findProgressing(facts, sources);
+  const isDone = own.status === "False" && ["AsSpecified", "Hibernated"].includes(own.reason);
+  const progressing = (isDone && shardProgress) || own;
   const ready = findReady(available, progressing);
   const obstacles = ready.status === "True" ? [] : findObstacles(problems, outcome);
   const stalled = findStalled(obstacles, history);
@@ -102,6 +118,7 @@ function conditionsOf(
       toCondition("Stalled", stalled.finding, history),
     ],
     ...recordSymptoms(history, [
+      ...removed.map((shard) => removalGrace(shard).symptom),
       ...stalled.symptoms,
       ...(isLeaderless(facts) ? [leaderless.symptom] : []),
       ...suspected.flatMap(({ grace }) => grace?.symptom ?? []),

@@ -23,6 +23,13 @@ export const bootstrap: Step = (facts) => {
   if (awaited.length > 0) {
     return { type: "wait", reason: "Bootstrapping", message: `waiting: ${awaited.join("; ")}` };
   }
+  const { shardOf } = cluster.spec;
+  if (shardOf?.joined === true) {
+    const message =
+      `all nodes are blank, but store ${shardOf.name} has this shard. Put its volumes back, or ` +
+      "restore a backup into a new KVCluster";
+    return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
+  }
   if (facts.inheritedId !== null) {
     const claims = instances.flatMap(({ claim }) => claim?.name ?? []).join(" ");
     const message =

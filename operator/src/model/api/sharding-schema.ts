@@ -1,0 +1,152 @@
+/** Schemas of `spec.sharding`, `spec.shardOf` and `status.sharding`. */
+import Type, { type TInteger, type TString } from "typebox";
+import { SHARDS_MAX } from "../names.ts";
+import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts";
+
+export const DRY_RUN_CLIENTS_MAX = 32;
+
+function string(description: string, max = 253): TString {
+  return Type.String({ description, maxLength: max });
+}
+
+function count(description: string): TInteger {
+  return Type.Integer({ description, minimum: 0 });
+}
+
+const prefix = text("A prefix, such as `users/`.", {
+  min: 0,
+  max: 128,
+  rules: [
+    {
+      rule: "self == '' || self.endsWith('/')",
+      message: `must end with '/', such as users/, or be "" for all top-level directories`,
+    },
+  ],
+});
+
+export const shardingSchema = Type.Object(
+  {
+    shards: whole(
+      "Number of shards, each with `replicas` nodes. A change moves the data. 1 is a dry run: " +
+        "`status.sharding.dryRun` lists the clients that more shards would reject.",
+      { min: 1, max: SHARDS_MAX, default: 1 },
+    ),
+    prefixes: list(prefix, {
+      description:
+        "Each directory or key directly below one of these is a partition. A transaction must " +
+        "stay within one partition. All other keys stay on shard 0.",
+      max: 32,
+      default: [],
+      unique: "value",
+      rules: [
+        {
+          rule: "size(self) > 0",
+          message: 'name at least one prefix, such as users/, or "" for all top-level directories',
+        },
+        {
+          rule:
+            "self.all(p, size(p) == 0 || !self.exists(q, p != q && p.startsWith(q)) || " +
+            "p.substring(0, p.substring(0, size(p) - 1).lastIndexOf('/') + 1) in self)",
+          message:
+            "a prefix within another would cut a partition: also name each directory in " +
+            "between, such as a/b/ for a/ and a/b/c/",
+        },
+      ],
+    }),
+    balance: flag("Whether ranges move by themselves to even out size and load.", true),
+    retainSeconds: whole(
+      "How long a drained shard serves its history before it is deleted. Seconds.",
+      { min: 10, max: 86_400, default: 600 },
+    ),
+  },
+  {
+    description:
+      "Spreads the keys over several Raft groups behind the same Service. Adding this field rolls " +
+      "the pods. Removing it moves all data to shard 0 first.",
+  },
+);
+
+export const shardOfSchema = Type.Object(
+  {
+    name: objectName("Name of the parent."),
+    uid: text("UID of the parent, which owns this shard's objects.", { max: 64 }),
+    number: Type.Integer({
+      description: "Number of this shard.",
+      minimum: 1,
+      maximum: SHARDS_MAX - 1,
+    }),
+    joined: flag("The store has this shard, so it must never start empty again.", false),
+    restoreTime: Type.Optional(text("Identifies the restore of all shards.", { max: 64 })),
+    restartedAt: Type.Optional(text("The parent's last `kubectl rollout restart`.", { max: 64 })),
+  },
+  {
+    description:
+      "Set by the operator on the KVCluster of each further shard. Edit the parent instead: " +
+      "changes to a shard have no effect, and are reverted.",
+    ...checked([
+      {
+        rule: "self.name == oldSelf.name && self.number == oldSelf.number",
+        message: "name and number are immutable: change spec.sharding of the parent instead",
+      },
+    ]),
+  },
+);
+
+const shard = Type.Object({
+  number: count("Number of the shard."),
+  name: string("Name of its KVCluster and StatefulSet."),
+  state: oneOf("`Starting` and `Removing` shards aren't part of the store.", {
+    values: ["Starting", "Filling", "Active", "Draining", "Removing"],
+  }),
+  available: Type.Boolean({ description: "Whether it serves its keys." }),
+  ranges: Type.Optional(count("Key ranges that it owns.")),
+  size: Type.Optional(string("Estimated size of its keys and values, such as `910Mi`.")),
+  leaderNode: Type.Optional(string("Kubernetes node of its leader.")),
+});
+
+const move = Type.Object(
+  {
+    from: count("Number of the source."),
+    to: count("Number of the target."),
+    phase: string("`copying`, `switching`, `purging` or `canceling`."),
+    percent: count("Part of the range that is copied."),
+    summary: string("The same, for display."),
+  },
+  { description: "The range that is moving." },
+);
+
+const dryRun = Type.Object(
+  {
+    prefixes: list(string("A prefix.", 256), { description: "The prefixes under test.", max: 64 }),
+    clients: list(
+      Type.Object({
+        subject: string("`sub` of its token."),
+        issuer: string("`iss` of its token."),
+        partitions: string("Two partitions that its latest such request touched.", 512),
+        lastSeen: string("Time of that request, to the minute."),
+      }),
+      {
+        description: "Clients whose requests would have failed, within the last seven days.",
+        max: DRY_RUN_CLIENTS_MAX,
+      },
+    ),
+  },
+  { description: "Set while the nodes check requests, with prefixes and one shard." },
+);
+
+export const shardingStatusSchema = Type.Object(
+  {
+    ready: string("`AVAILABLE/DESIRED` shards, for display."),
+    mapVersion: count("Latest version of the store's shard map that the operator has seen."),
+    shards: list(shard, { description: "All shards.", max: SHARDS_MAX, unique: "name" }),
+    move: Type.Optional(move),
+    dryRun: Type.Optional(dryRun),
+    unrestored: Type.Optional(
+      list(count("Number of a shard."), {
+        description: "Shards that are still to be restored, if the backup has them.",
+        max: SHARDS_MAX,
+      }),
+    ),
+  },
+  { description: "Set on the parent of a sharded store. Its other fields describe shard 0." },
+);

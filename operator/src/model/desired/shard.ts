@@ -1,0 +1,82 @@
+/**
+ * The KVCluster of a further shard. An annotation repeats the spec that the parent has given it,
+ * which may be older than the parent's own. So an edit can be ignored and reverted.
+ */
+import { decodeKVCluster } from "../api/decode.ts";
+import type { KVCluster, KVClusterSpec } from "../api/types.ts";
+import type { KubeObject } from "../kube-object.ts";
+import { API_GROUP, API_VERSION, SPEC_ANNOTATION } from "../names.ts";
+import { storeLabels } from "../store.ts";
+import { controllerRef } from "./metadata.ts";
+import { canonicalJson } from "./stable-hash.ts";
+
+/** What a shard's spec doesn't take from that of its parent. */
+export type ShardIdentity = Required<Pick<KVClusterSpec, "shardOf" | "bootstrap" | "image">>;
+
+/** Fills in the defaults. Returns null for an invalid spec. */
+function complete({ metadata }: KVCluster, spec: unknown): KVClusterSpec | null {
+  const decoded = decodeKVCluster({ metadata, spec });
+  return decoded.type === "cluster" ? decoded.cluster.spec : null;
+}
+
+/** The parent's current spec, without the fields of the objects that the shards share. */
+export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVClusterSpec {
+  const { sharding: _h, service: _s, monitoring: _m, networkPolicy: _n, ...own } = parent.spec;
+  const { rotateEvery: _r, deleteOldKeysAfter: _d, ...encryption } = own.encryption;
+  const operatorClass = own.operatorClass ?? parent.status?.operatorClass;
+  const spec = complete(parent, {
+    ...own,
+    ...identity,
+    ...(operatorClass === undefined ? {} : { operatorClass }),
+    auth: { ...own.auth, policies: [], users: [], quotas: [] },
+    encryption,
+    paused: false,
+  });
+  if (spec === null) throw new Error(`${parent.metadata.name} yields an invalid spec for a shard`);
+  return spec;
+}
+
+/** The spec of a shard that waits for its turn: it gets only what restarts and removes no node. */
+export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClusterSpec {
+  const { operatorClass, bootstrap, repair, storage, shardOf } = wanted;
+  const { size, retention } = storage;
+  return {
+    ...given,
+    ...(operatorClass === undefined ? {} : { operatorClass }),
+    ...(given.shardOf &&
+      shardOf && { shardOf: { ...given.shardOf, uid: shardOf.uid, joined: shardOf.joined } }),
+    bootstrap,
+    repair,
+    storage: { ...given.storage, size, retention },
+    updatePolicy: { pause: given.updatePolicy.pause || wanted.updatePolicy.pause },
+  };
+}
+
+/** The spec that the parent has last given a shard. Null if the annotation is gone or invalid. */
+export function givenSpec(shard: KVCluster): KVClusterSpec | null {
+  try {
+    return complete(shard, JSON.parse(shard.metadata.annotations?.[SPEC_ANNOTATION] ?? ""));
+  } catch {
+    return null;
+  }
+}
+
+/** Whether somebody other than the parent has changed a shard's spec. */
+export function isEdited(shard: KVCluster): boolean {
+  return canonicalJson(givenSpec(shard)) !== canonicalJson(shard.spec);
+}
+
+export function buildShard(parent: KVCluster, name: string, spec: KVClusterSpec): KubeObject {
+  return {
+    apiVersion: `${API_GROUP}/${API_VERSION}`,
+    kind: "KVCluster",
+    metadata: {
+      name,
+      namespace: parent.metadata.namespace,
+      labels: storeLabels(parent),
+      annotations: { [SPEC_ANNOTATION]: canonicalJson(spec) },
+      ownerReferences: [controllerRef(parent)],
+    },
+    spec,
+  };
+}

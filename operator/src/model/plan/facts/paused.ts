@@ -1,0 +1,15 @@
+/** When the operator only reports on a KVCluster. */
+import { isEdited } from "../../desired/shard.ts";
+import type { Observed } from "../../observed.ts";
+
+/** Why the operator must change nothing of a cluster. Returns null if it may. */
+export function whyPaused({ cluster, parent }: Observed): string | null {
+  const { shardOf, paused } = cluster.spec;
+  if (shardOf === undefined) return paused ? "spec.paused is true" : null;
+  // An owner reference to a parent that is gone would make Kubernetes delete the shard's objects.
+  if (parent?.metadata.uid !== shardOf.uid || parent.metadata.deletionTimestamp !== undefined) {
+    return `its parent ${shardOf.name} is gone`;
+  }
+  if (parent.spec.paused) return `spec.paused of ${shardOf.name} is true`;
+  return isEdited(cluster) ? `it was edited instead of its parent ${shardOf.name}` : null;
+}

@@ -1,0 +1,120 @@
+/**
+ * Creates, updates and deletes the KVClusters of the further shards. A changed spec reaches a shard
+ * once all shards before it have settled with that spec, so a bad one stops at the first.
+ */
+import type { KVCluster, KVClusterSpec } from "../../api/types.ts";
+import { buildShard, givenSpec, isEdited, shardSpec, waitingSpec } from "../../desired/shard.ts";
+import { canonicalJson } from "../../desired/stable-hash.ts";
+import { API_GROUP, API_VERSION } from "../../names.ts";
+import type { KubeAction } from "../action.ts";
+import type { Facts } from "../facts/facts.ts";
+import { restartedAtOf } from "../facts/recreation.ts";
+import { type Grace, hasLasted } from "../facts/symptoms.ts";
+import { SHARD_REMOVED_AFTER_MS } from "../limits.ts";
+import { conditionOf } from "../status/condition.ts";
+import { isJoined, isSettled, type ShardFact, type ShardingFacts } from "./facts.ts";
+
+export interface Parent {
+  readonly facts: Facts;
+  readonly sharding: ShardingFacts;
+  /** What shard 0 runs. */
+  readonly image: string;
+  /** Shard 0 runs as the spec says. */
+  readonly isSettled: boolean;
+}
+
+export function removalGrace({ name }: ShardFact): Grace {
+  return { symptom: `ShardRemoved/${name}`, ms: SHARD_REMOVED_AFTER_MS };
+}
+
+export function planShardChildren(parent: Parent): readonly KubeAction[] {
+  const actions: KubeAction[] = [];
+  let hasTurn = parent.isSettled;
+  for (const shard of parent.sharding.shards) {
+    const planned =
+      shard.state === "Removing" ? planRemoval(parent, shard) : planSpec(parent, shard, hasTurn);
+    actions.push(...planned);
+    if (isJoined(shard)) hasTurn &&= planned.length === 0 && isSettled(shard.cluster);
+  }
+  return actions;
+}
+
+function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly KubeAction[] {
+  const { cluster: live, name, conflict } = shard;
+  if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
+  // Without the map, a shard that looks new may be one that the store has.
+  const mayStart = hasTurn && parent.sharding.map !== null;
+  if (live === null && !isJoined(shard) && !mayStart) return [];
+  const wanted = wantedSpec(parent, shard);
+  const given = live === null ? null : givenSpec(live);
+  const isUrgent = wanted.replicas === 0 || !isJoined(shard) || needsCorrection(live, given);
+  const waiting =
+    given === null ? { ...wanted, updatePolicy: { pause: true } } : waitingSpec(given, wanted);
+  const spec = hasTurn || isUrgent ? wanted : waiting;
+  if (live !== null && canonicalJson(spec) === canonicalJson(given) && !isEdited(live)) return [];
+  const object = buildShard(parent.facts.cluster, name, spec);
+  return [{ type: "writeShard", object, uid: live?.metadata.uid ?? null }];
+}
+
+/** A shard that is stopped or stuck doesn't wait for its turn: the new spec may be its cure. */
+function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
+  return (
+    given?.replicas === 0 ||
+    conditionOf(live?.status, "Stalled")?.status === "True" ||
+    conditionOf(live?.status, "Available")?.reason === "Recovering"
+  );
+}
+
+function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClusterSpec {
+  const { cluster } = facts;
+  const { name, uid, creationTimestamp } = cluster.metadata;
+  const { number, cluster: live } = shard;
+  const restartedAt = restartedAtOf(facts);
+  const fromBackup = sharding.unrestored.includes(number) ? cluster.spec.bootstrap : {};
+  // The field is immutable once the shard has an ID.
+  const bootstrap = live?.status?.clusterId === undefined ? fromBackup : live.spec.bootstrap;
+  const shardOf = {
+    name,
+    uid,
+    number,
+    joined: isJoined(shard) || (sharding.map === null && live?.spec.shardOf?.joined === true),
+    ...(bootstrap.restore === undefined ? {} : { restoreTime: creationTimestamp }),
+    ...(restartedAt === undefined ? {} : { restartedAt }),
+  };
+  return shardSpec(cluster, { shardOf, bootstrap, image });
+}
+
+/** The KVCluster goes first, so that nothing creates the other objects again. */
+function planRemoval({ facts, sharding }: Parent, shard: ShardFact): readonly KubeAction[] {
+  const { cluster, now } = facts;
+  const isDue = hasLasted({ live: cluster.status, now }, removalGrace(shard));
+  if (sharding.map === null || !isDue) return [];
+  const why = `shard ${shard.number} has left the store`;
+  const kind = { apiVersion: `${API_GROUP}/${API_VERSION}`, kind: "KVCluster" };
+  const remove = (objects: ShardFact["children"]): readonly KubeAction[] =>
+    objects
+      .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+      .map((object) => ({ type: "deleteShardObject", object, why }));
+  if (shard.cluster !== null) return remove([{ ...kind, metadata: shard.cluster.metadata }]);
+  const sets = shard.children.filter((object) => object.kind === "StatefulSet");
+  if (sets.length > 0) return remove(sets);
+  if (shard.pods.length > 0) {
+    // A pod on a machine that is gone stays Terminating.
+    return shard.pods
+      .filter(({ deletingUntil }) => deletingUntil === null || now > deletingUntil)
+      .map(({ name: pod, uid, deletingUntil }) => {
+        return { type: "deletePod", pod, uid, force: deletingUntil !== null, why };
+      });
+  }
+  const claims = shard.claims
+    .filter(({ isDeleting }) => !isDeleting)
+    .map(({ name, uid }): KubeAction => {
+      if (cluster.spec.storage.retention.whenScaled === "Retain") {
+        return { type: "supersedeClaim", claim: name, uid };
+      }
+      const metadata = { namespace: cluster.metadata.namespace, name, uid };
+      const object = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };
+      return { type: "deleteShardObject", object, why };
+    });
+  return [...claims, ...remove(shard.children)];
+}

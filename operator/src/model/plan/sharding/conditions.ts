@@ -1,0 +1,152 @@
+/** What the shards add to the conditions and Events of their parent. Each message names a shard. */
+import type { Condition, KVClusterStatus } from "../../api/types.ts";
+import type { EventIntent } from "../action.ts";
+import { DEGRADED_AFTER_MS, STUCK_AFTER_MS, stallsAfterMs } from "../limits.ts";
+import { conditionOf, type Finding, type Problem } from "../status/condition.ts";
+import type { AvailableReason, ProgressingReason } from "../status/reasons.ts";
+import { event } from "../steps/step.ts";
+import { isJoined, isSettled, type ShardFact, type ShardingFacts } from "./facts.ts";
+import { isAvailable } from "./status.ts";
+
+type Progress = Finding<ProgressingReason>;
+
+function about({ number, name }: Pick<ShardFact, "number" | "name">, message: string): string {
+  return `shard ${number} (${name}): ${message}`;
+}
+
+/** Returns null if the shard hasn't reported on its current spec. */
+function reportOf({ cluster }: ShardFact, type: Condition["type"]): Condition | null {
+  const condition = conditionOf(cluster?.status, type);
+  return condition?.observedGeneration === cluster?.metadata.generation ? condition : null;
+}
+
+function whyUnavailable(shard: ShardFact): string {
+  const own = conditionOf(shard.cluster?.status, "Available");
+  return about(shard, own?.status === "False" ? own.message : "shard 0 can't reach its leader");
+}
+
+function unavailableOf(sharding: ShardingFacts): readonly ShardFact[] {
+  return sharding.shards.filter((shard) => isJoined(shard) && !isAvailable(sharding, shard));
+}
+
+/** The store is available if every shard is. @param own the finding for shard 0 */
+export function findStoreAvailable(
+  sharding: ShardingFacts,
+  own: Finding<AvailableReason>,
+): Finding<AvailableReason> {
+  if (own.reason === "Hibernated" || !sharding.shards.some(isJoined)) return own;
+  const messages = unavailableOf(sharding).map(whyUnavailable);
+  if (own.status !== "True" || messages.length === 0) {
+    return { ...own, message: [`shard 0: ${own.message}`, ...messages].join("; ") };
+  }
+  return { status: "False", reason: "ShardUnavailable", message: messages.join("; ") };
+}
+
+export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
+  const reason = "ShardDegraded";
+  const down = unavailableOf(sharding);
+  const problems = sharding.shards.flatMap((shard): Problem | readonly never[] => {
+    if (shard.conflict !== null && sharding.map !== null) {
+      const message = about(shard, shard.conflict);
+      return { reason, message, stallsAfterMs: stallsAfterMs.rejected };
+    }
+    if (shard.state === "Removing") return [];
+    const [stalled, degraded] = [reportOf(shard, "Stalled"), reportOf(shard, "Degraded")];
+    if (stalled?.status === "True") {
+      // A correction needs a moment to reach the shard.
+      return { reason, message: about(shard, stalled.message), stallsAfterMs: DEGRADED_AFTER_MS };
+    }
+    if (degraded?.status === "True") return { reason, message: about(shard, degraded.message) };
+    if (!down.includes(shard) || !isSettled(shard.cluster)) return [];
+    const grace = { symptom: `ShardUnreachable/${shard.name}`, ms: DEGRADED_AFTER_MS };
+    return { reason, message: whyUnavailable(shard), grace, stallsAfterMs: stallsAfterMs.slow };
+  });
+  return [...problems, ...findMapProblems(sharding)];
+}
+
+function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
+  const lasting = (symptom: string, message: string): readonly Problem[] => {
+    const grace = { symptom, ms: STUCK_AFTER_MS };
+    return [{ reason: "ReshardingBlocked", message, grace, stallsAfterMs: stallsAfterMs.slow }];
+  };
+  if (map === null) {
+    const message =
+      "shard 0 has an older shard map than before, so no shard is added or deleted: keep all " +
+      "volumes, and see docs/operations/sharding.md";
+    return reported?.confirmed === true ? lasting("MapOutdated", message) : [];
+  }
+  if (map.move !== null || map.shards.some(({ available }) => !available)) return [];
+  const stuck = map.ranges.find(({ shard }) => map.shards[shard]?.phase === "draining");
+  if (stuck === undefined && map.pendingPrefixes === null) return [];
+  const what = stuck === undefined ? "a removed prefix" : `shard ${stuck.shard}`;
+  const remedy = "raise spec.storage.size, delete keys, or revert spec.sharding";
+  const message = `the keys of ${what} don't move: the target may lack disk space; ${remedy}`;
+  return lasting(`NoMove/${map.version}`, message);
+}
+
+/** What the further shards are doing. Returns null if all are as specified. */
+export function findShardProgress(sharding: ShardingFacts, replicas: number): Progress | null {
+  const { shards, map } = sharding;
+  if (replicas === 0) {
+    const names = shards.flatMap(({ pods, state }) => (state === "Removing" ? [] : pods));
+    const message = `waiting for ${names.map(({ name }) => name).join(", ")} to stop`;
+    return names.length === 0 ? null : { status: "True", reason: "Hibernated", message };
+  }
+  const changes = shards.flatMap((shard) => {
+    const change = describeChange(sharding, shard);
+    return change === null ? [] : [about(shard, change)];
+  });
+  if (map === null) changes.push("waiting for shard 0 to confirm the shard map");
+  else if (map.pendingPrefixes !== null) changes.push("applying the changed prefixes");
+  const busy = shards.filter((shard) => isJoined(shard) && !isSettled(shard.cluster));
+  const message = [...changes, ...busy.map((one) => about(one, describeWork(one)))].join("; ");
+  if (changes.length > 0) return { status: "True", reason: "Resharding", message };
+  if (busy.length === 0) return null;
+  const isPaused = busy.every((one) => reportOf(one, "Progressing")?.reason === "RollPaused");
+  return isPaused
+    ? { status: "False", reason: "RollPaused", message }
+    : { status: "True", reason: "UpdatingShards", message };
+}
+
+function describeWork(shard: ShardFact): string {
+  const waiting = shard.cluster === null ? "waiting to be created" : "applying its spec";
+  return shard.conflict ?? reportOf(shard, "Progressing")?.message ?? waiting;
+}
+
+function describeChange({ map, wanted }: ShardingFacts, shard: ShardFact): string | null {
+  switch (shard.state) {
+    case "Starting":
+      return describeWork(shard);
+    case "Filling":
+      return "receiving its share of the keys";
+    case "Active":
+      return shard.number < wanted ? null : "about to drain";
+    case "Draining":
+      return map?.ranges.every((range) => range.shard !== shard.number)
+        ? "drained; it serves its history for spec.sharding.retainSeconds"
+        : "draining";
+    case "Removing":
+      return "it has left the store, and is being deleted";
+  }
+}
+
+export function shardEvents(
+  { sharding: before }: KVClusterStatus,
+  { sharding: now }: KVClusterStatus,
+): readonly EventIntent[] {
+  const changed = (now?.shards.slice(1) ?? []).filter(
+    ({ name, state }) => before?.shards.find((one) => one.name === name)?.state !== state,
+  );
+  const gone = (before?.shards.slice(1) ?? []).filter(
+    ({ name }) => now?.shards.some((one) => one.name === name) !== true,
+  );
+  const known = new Set(before?.dryRun?.clients.map(({ subject }) => subject));
+  const clients = now?.dryRun?.clients.filter(({ subject }) => !known.has(subject)) ?? [];
+  const names = clients.slice(0, 3).map(({ subject }) => JSON.stringify(subject));
+  const note = `sharding would reject requests of ${names.join(", ")}: see status.sharding.dryRun`;
+  return [
+    ...changed.map((shard) => event("ShardChanged", about(shard, shard.state.toLowerCase()))),
+    ...gone.map((shard) => event("ShardChanged", about(shard, "deleted"))),
+    ...(clients.length === 0 ? [] : [event("CrossPartitionRequests", note)]),
+  ];
+}

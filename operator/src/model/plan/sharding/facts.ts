@@ -1,0 +1,138 @@
+/**
+ * What a parent knows about its shards. Only a map that shard 0 has confirmed in this pass says
+ * which shards are part of the store. Without one, each shard keeps its state from the status.
+ */
+import type { ShardsResponse } from "@kvcluster/protocol";
+import type { KVCluster, ShardStatus } from "../../api/types.ts";
+import { isEdited } from "../../desired/shard.ts";
+import { SHARDS_MAX, shardName } from "../../names.ts";
+import type { Observed, ObservedShard } from "../../observed.ts";
+import { hasSharding } from "../../store.ts";
+import { isBeingDeleted, type StoreViews } from "../facts/store-views.ts";
+import { conditionOf } from "../status/condition.ts";
+
+export interface ShardFact extends ObservedShard {
+  readonly name: string;
+  readonly state: ShardStatus["state"];
+  /** Why the objects with its name must be left alone. They are then omitted. */
+  readonly conflict: string | null;
+}
+
+export interface ShardingFacts {
+  /** Number of shards that the spec asks for. */
+  readonly wanted: number;
+  /** What the leader of shard 0 has reported. It may be outdated. */
+  readonly reported: ShardsResponse | null;
+  /** The same, if it is proven to be current. */
+  readonly map: ShardsResponse | null;
+  /** All but shard 0, by ascending number. */
+  readonly shards: readonly ShardFact[];
+  /** A shard may read the backup only once: a second time would bring back old data. */
+  readonly unrestored: readonly number[];
+}
+
+const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
+const NUMBERS = Array.from({ length: SHARDS_MAX - 1 }, (_, at) => at + 1);
+const NOTHING = { cluster: null, children: [], pods: [], claims: [] } as const;
+
+/** Whether the map names the shard, as far as the operator knows. */
+export function isJoined({ state }: Pick<ShardStatus, "state">): boolean {
+  return state !== "Starting" && state !== "Removing";
+}
+
+/** Whether a shard runs as its spec says, and has no change under way. */
+export function isSettled(shard: KVCluster | null): boolean {
+  if (shard === null || shard.status?.observedGeneration !== shard.metadata.generation)
+    return false;
+  return conditionOf(shard.status, "Progressing")?.reason === "AsSpecified" && !isEdited(shard);
+}
+
+/** Returns null unless the cluster is the parent of a sharded store. */
+export function shardingOf(observed: Observed, { leaderView }: StoreViews): ShardingFacts | null {
+  const { cluster, nodes } = observed;
+  if (!hasSharding(cluster)) return null;
+  const responses = nodes.filter((node) => node.type === "responded");
+  const leader = responses.find(({ status }) => status !== null && status === leaderView);
+  const reported = leader?.shards ?? null;
+  // A map goes back only if shard 0 was recovered from a member that never knew of other shards.
+  const isCurrent =
+    reported?.confirmed === true &&
+    reported.shards[0]?.clusterId === leaderView?.clusterId &&
+    (reported.version >= (cluster.status?.sharding?.mapVersion ?? 0) || !hasJoinedShard(cluster));
+  const map = isCurrent ? reported : null;
+  const shards = NUMBERS.flatMap((number) => factOf(observed, map, number) ?? []);
+  const isRestored = (number: number): boolean =>
+    shards.some((one) => one.number === number && one.cluster?.status?.clusterId !== undefined);
+  const unrestored = unrestoredBefore(cluster).filter(
+    (number) => number < (map?.shards.length ?? SHARDS_MAX) && !isRestored(number),
+  );
+  return { wanted: wantedShards(cluster), reported, map, shards, unrestored };
+}
+
+function hasJoinedShard({ status }: KVCluster): boolean {
+  return status?.sharding?.shards.slice(1).some(isJoined) === true;
+}
+
+function wantedShards({ spec }: KVCluster): number {
+  return spec.sharding?.shards ?? 1;
+}
+
+function unrestoredBefore({ spec, status }: KVCluster): readonly number[] {
+  if (spec.bootstrap.restore === undefined) return [];
+  return status?.clusterId === undefined ? NUMBERS : (status.sharding?.unrestored ?? []);
+}
+
+function factOf(observed: Observed, map: ShardsResponse | null, number: number): ShardFact | null {
+  const { cluster: parent } = observed;
+  const { uid } = parent.metadata;
+  const name = shardName(parent.metadata.name, number);
+  const seen = observed.shards?.find((one) => one.number === number) ?? { ...NOTHING, number };
+  const found = {
+    ...seen,
+    children: seen.children.filter(({ metadata }) =>
+      metadata.ownerReferences?.some((owner) => owner.uid === uid),
+    ),
+    claims: seen.claims.filter(({ isSuperseded }) => isSuperseded !== true),
+  };
+  const before = parent.status?.sharding?.shards.find((one) => one.number === number);
+  const isWanted = number < wantedShards(parent);
+  const joined = joinedState(map, number, before);
+  const isOurs = found.cluster?.spec.shardOf?.uid === uid || found.children.length > 0;
+  const hasLeft = before !== undefined && before.state !== "Starting";
+  const conflict = findConflict(parent, found, isOurs || hasLeft || joined !== null);
+  const fact = { ...found, ...(conflict === null ? {} : NOTHING), name, conflict };
+  if (joined !== null) return { ...fact, state: joined };
+  const hasRemains = conflict === null && (isOurs || (hasLeft && found.claims.length > 0));
+  // A removal is never taken back, because some of the shard's volumes may be gone.
+  const isRemoved = hasLeft || (!isWanted && map !== null);
+  if (hasRemains && isRemoved) return { ...fact, state: "Removing" };
+  return hasRemains || isWanted ? { ...fact, state: "Starting" } : null;
+}
+
+/** Returns null if the shard isn't part of the store. */
+function joinedState(
+  map: ShardsResponse | null,
+  number: number,
+  before: ShardStatus | undefined,
+): ShardStatus["state"] | null {
+  if (map === null) return before !== undefined && isJoined(before) ? before.state : null;
+  const phase = map.shards[number]?.phase;
+  return phase === undefined ? null : STATES[phase];
+}
+
+/** @param isKnown this store has, or has had, a shard of that number */
+function findConflict(
+  parent: KVCluster,
+  { cluster, claims }: ObservedShard,
+  isKnown: boolean,
+): string | null {
+  if (cluster !== null) {
+    if (isKnown && cluster.spec.shardOf?.name === parent.metadata.name) return null;
+    return `KVCluster ${cluster.metadata.name} isn't a shard of this store: delete it`;
+  }
+  // Nodes with the data of another store would serve it behind our Service.
+  const others = claims.filter((claim) => claim.isEmpty !== true && !isBeingDeleted(claim));
+  if (isKnown || others.length === 0) return null;
+  const names = others.map(({ name }) => name).join(", ");
+  return `volume claims ${names} of an earlier cluster exist: delete them to add this shard`;
+}

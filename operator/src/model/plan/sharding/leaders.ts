@@ -1,0 +1,28 @@
+/** Spreads the shards' leaders, which do most of the work, over the Kubernetes nodes. */
+import type { KVCluster } from "../../api/types.ts";
+import type { StoreAction } from "../action.ts";
+import { type Facts, leaderOf } from "../facts/facts.ts";
+import type { MemberFact } from "../facts/members.ts";
+import { conditionOf } from "../status/condition.ts";
+
+/**
+ * Moves the leadership to a Kubernetes node with fewer leaders. A shard yields only to those with
+ * lower numbers, so leaders can't chase each other.
+ */
+export function spreadLeader(facts: Facts, parent: KVCluster | undefined): readonly StoreAction[] {
+  const leader = leaderOf(facts);
+  const isQuiet = conditionOf(parent?.status, "Progressing")?.reason === "AsSpecified";
+  if (leader === null || !isQuiet) return [];
+  const lower = parent?.status?.sharding?.shards.slice(0, facts.spec.shardOf?.number) ?? [];
+  const leadersAt = ({ instance }: MemberFact): number =>
+    lower.filter(({ leaderNode }) => leaderNode === instance?.pod?.nodeName).length;
+  const [best] = facts.members.filter(canLead).sort((a, b) => leadersAt(a) - leadersAt(b));
+  if (best === undefined || leadersAt(best) >= leadersAt(leader)) return [];
+  const why = `${leader.name} shares its Kubernetes node with the leader of another shard`;
+  return [{ type: "transferLeadership", to: best.name, why }];
+}
+
+function canLead({ isVoter, isCaughtUp, instance }: MemberFact): boolean {
+  const node = instance?.node?.type === "responded" ? instance.node : null;
+  return isVoter && isCaughtUp && node?.isReady === true && node.alarms === undefined;
+}

@@ -1,0 +1,97 @@
+/** Brings the store's shard map in line with the spec. The store moves the data by itself. */
+import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
+import type { KVCluster } from "../../api/types.ts";
+import { canonicalJson } from "../../desired/stable-hash.ts";
+import { memberAddresses } from "../../names.ts";
+import type { StoreAction } from "../action.ts";
+import type { Parent } from "./children.ts";
+import { isJoined, type ShardFact } from "./facts.ts";
+
+export type MapAction = Extract<
+  StoreAction,
+  { readonly type: "configureShards" | "recoverShards" }
+>;
+
+export function planMap(parent: Parent): MapAction | null {
+  return planRejoin(parent) ?? planConfiguration(parent);
+}
+
+/** Returns null unless the cluster has a leader. */
+function addressOf(cluster: KVCluster | null): ShardAddress | null {
+  const { clusterId, leader, members = [] } = cluster?.status ?? {};
+  if (cluster === null || clusterId === undefined || leader === undefined) return null;
+  const toMember = ({ name }: { readonly name: string }): ShardAddress["members"][number] => ({
+    name,
+    peerAddress: memberAddresses(cluster.metadata, name, "http").peerAddress,
+  });
+  return { clusterId, members: members.map(toMember) };
+}
+
+/** A recovery gives a shard a new cluster ID. It rejoins once all shards have a leader. */
+function planRejoin({ facts, sharding: { reported, shards: others } }: Parent): MapAction | null {
+  const clusters = [facts.cluster, ...others.filter(isJoined).map(({ cluster }) => cluster)];
+  const recovered = clusters.flatMap((cluster, number) => {
+    const known = reported?.shards[number]?.clusterId;
+    const { recoveredFrom, clusterId } = cluster?.status ?? {};
+    return recoveredFrom !== undefined && known !== undefined && known !== clusterId ? number : [];
+  });
+  if (recovered.length === 0) return null;
+  const shards = clusters.flatMap((cluster) => addressOf(cluster) ?? []);
+  if (shards.length < clusters.length) return null;
+  return {
+    type: "recoverShards",
+    shards,
+    why: `rejoining recovered shard ${recovered.join(", ")}`,
+  };
+}
+
+/** Its pods aren't ready before it has joined, so this goes by its members. */
+function isHealthy({ state, cluster, pods }: ShardFact): boolean {
+  if (state !== "Starting" || cluster === null) return false;
+  const { members = [], observedGeneration } = cluster.status ?? {};
+  return (
+    observedGeneration === cluster.metadata.generation &&
+    members.length === cluster.spec.replicas &&
+    members.every(({ role, health }) => role !== "learner" && health === "healthy") &&
+    pods.every(({ problem, deletingUntil }) => problem === null && deletingUntil === null)
+  );
+}
+
+function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | null {
+  const { map, wanted } = sharding;
+  // The first map needs every member of shard 0, with the setting that its roll brings.
+  if (map === null || (map.shards.length === 1 && !isSettled)) return null;
+  const current = requestOf(map);
+  const shards = map.shards.slice(1, wanted).map(toAddress);
+  for (const shard of sharding.shards.filter(({ number }) => number < wanted)) {
+    const isNext = shard.number === shards.length + 1 && isHealthy(shard);
+    const address = isNext ? addressOf(shard.cluster) : null;
+    if (address !== null) shards.push(address);
+  }
+  const { sharding: spec } = facts.cluster.spec;
+  const settings = spec && {
+    prefixes: spec.prefixes.toSorted(),
+    balance: spec.balance,
+    retainMs: spec.retainSeconds * 1000,
+  };
+  const request = { ...current, ...settings, shards };
+  if (canonicalJson(request) === canonicalJson(current)) return null;
+  const [from, to] = [current.shards.length + 1, shards.length + 1];
+  const why =
+    from === to
+      ? "applying the settings of spec.sharding"
+      : `changing the number of shards from ${from} to ${to}`;
+  return { type: "configureShards", request, why };
+}
+
+/** The request that would change nothing. */
+function requestOf(map: ShardsResponse): ShardingRequest {
+  const { pendingPrefixes, prefixes, balance, retainMs } = map;
+  const staying = map.shards.slice(1).filter(({ phase }) => phase !== "draining");
+  const shards = staying.map(toAddress);
+  return { shards, prefixes: (pendingPrefixes ?? prefixes).toSorted(), balance, retainMs };
+}
+
+function toAddress({ clusterId, members }: ShardAddress): ShardAddress {
+  return { clusterId, members };
+}

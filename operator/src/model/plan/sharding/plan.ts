@@ -1,0 +1,32 @@
+/** What the parent of a sharded store does besides being shard 0. */
+import type { KubeAction, StoreAction } from "../action.ts";
+import type { Finding } from "../status/condition.ts";
+import type { ProgressingReason } from "../status/reasons.ts";
+import { type Parent, planShardChildren } from "./children.ts";
+import { findShardProgress } from "./conditions.ts";
+import { planMap } from "./map.ts";
+
+export interface ShardsPlan {
+  readonly actions: readonly KubeAction[];
+  /** At most one. It runs only if no step of shard 0 acts. */
+  readonly requests: readonly StoreAction[];
+  /** Null: all further shards are as specified. */
+  readonly progress: Finding<ProgressingReason> | null;
+}
+
+export function planShards(parent: Parent): ShardsPlan {
+  const { replicas } = parent.facts.cluster.spec;
+  const actions = planShardChildren(parent);
+  const request = replicas === 0 ? null : planMap(parent);
+  if (request !== null) {
+    const progress = { status: "True", reason: "Resharding", message: request.why } as const;
+    return { actions, requests: [request], progress };
+  }
+  const progress = findShardProgress(parent.sharding, replicas);
+  const written = actions.find((action) => action.type === "writeShard");
+  if (written === undefined || progress?.status === "True") {
+    return { actions, requests: [], progress };
+  }
+  const message = `updating ${written.object.metadata.name}`;
+  return { actions, requests: [], progress: { status: "True", reason: "UpdatingShards", message } };
+}

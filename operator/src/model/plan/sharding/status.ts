@@ -1,0 +1,100 @@
+/** The parent's `status.sharding`. */
+import type { ShardsResponse } from "@kvcluster/protocol";
+import { DRY_RUN_CLIENTS_MAX } from "../../api/sharding-schema.ts";
+import type { ShardingStatus, ShardStatus } from "../../api/types.ts";
+import { canonicalJson } from "../../desired/stable-hash.ts";
+import { formatTime, parseTime } from "../../time.ts";
+import { type Facts, leaderOf } from "../facts/facts.ts";
+import { DRY_RUN_WINDOW_MS } from "../limits.ts";
+import { conditionOf } from "../status/condition.ts";
+import { isJoined, type ShardFact, type ShardingFacts } from "./facts.ts";
+
+const MEBIBYTE = 1024 * 1024;
+const MINUTE_MS = 60_000;
+
+/** Whether requests for a shard's keys succeed. They needn't enter through its own pods. */
+export function isAvailable({ reported }: ShardingFacts, shard: ShardFact): boolean {
+  const own = conditionOf(shard.cluster?.status, "Available");
+  if (!isJoined(shard) || own?.reason === "WritesRejected") return false;
+  return reported?.shards[shard.number]?.available ?? own?.status === "True";
+}
+
+/** Returns null once `spec.sharding` is removed and no shard is left. */
+export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): ShardingStatus | null {
+  const { metadata, spec, status } = facts.cluster;
+  const { map, reported, wanted, unrestored } = sharding;
+  if (spec.sharding === undefined && sharding.shards.length === 0) return null;
+  const leader = leaderOf(facts);
+  const first: ShardStatus = {
+    number: 0,
+    name: metadata.name,
+    state: "Active",
+    available: leader !== null && reported?.shards[0]?.available !== false,
+    ...detailsOf(map, 0, leader?.instance?.pod?.nodeName),
+  };
+  const others = sharding.shards.map((shard): ShardStatus => {
+    const { number, name, state, cluster, pods } = shard;
+    const node = pods.find((pod) => pod.name === cluster?.status?.leader)?.nodeName;
+    const available = isAvailable(sharding, shard);
+    return { number, name, state, available, ...detailsOf(map, number, node) };
+  });
+  const shards = [first, ...others];
+  const dryRun = map === null ? status?.sharding?.dryRun : dryRunOf(facts, map);
+  return {
+    ready: `${shards.filter(({ available }) => available).length}/${wanted}`,
+    mapVersion: map?.version ?? status?.sharding?.mapVersion ?? 0,
+    shards,
+    ...(map?.move && { move: moveOf(map.move) }),
+    ...(dryRun && { dryRun }),
+    ...(unrestored.length === 0 ? {} : { unrestored }),
+  };
+}
+
+function detailsOf(
+  map: ShardsResponse | null,
+  number: number,
+  leaderNode: string | null | undefined,
+): Pick<ShardStatus, "ranges" | "size" | "leaderNode"> {
+  const placement = leaderNode == null ? {} : { leaderNode };
+  const entry = map?.shards[number];
+  if (map === null || entry?.available !== true) return placement;
+  // Two digits, so that the status doesn't change with every write.
+  const size = `${Number(Math.ceil(entry.bytes / MEBIBYTE).toPrecision(2))}Mi`;
+  return { ...placement, size, ranges: map.ranges.filter(({ shard }) => shard === number).length };
+}
+
+function moveOf(move: NonNullable<ShardsResponse["move"]>): NonNullable<ShardingStatus["move"]> {
+  const { from, to, phase, copiedBytes, totalBytes } = move;
+  const percent = Math.floor((100 * copiedBytes) / Math.max(1, totalBytes));
+  const summary = `${from}->${to} ${phase === "copying" ? `${percent}%` : phase}`;
+  return { from, to, phase, percent, summary };
+}
+
+/** A node forgets its clients when it restarts, so the status remembers them. */
+function dryRunOf(
+  { cluster, instances, now }: Facts,
+  map: ShardsResponse,
+): ShardingStatus["dryRun"] {
+  const { prefixes, shards } = map;
+  if (shards.length > 1 || prefixes.length === 0) return undefined;
+  const isComparable = (other: { readonly prefixes: readonly string[] }): boolean =>
+    canonicalJson(other.prefixes) === canonicalJson(prefixes);
+  const before = cluster.status?.sharding?.dryRun;
+  const reported = instances.flatMap(({ node }) =>
+    node?.type === "responded" && node.shards && isComparable(node.shards)
+      ? node.shards.dryRun
+      : [],
+  );
+  const seen = [...(before && isComparable(before) ? before.clients : []), ...reported]
+    .map(({ subject, issuer, partitions, lastSeen }) => {
+      const atMs = Math.floor((parseTime(lastSeen) ?? now) / MINUTE_MS) * MINUTE_MS;
+      return { subject, issuer, partitions: partitions.slice(0, 512).toWellFormed(), atMs };
+    })
+    .filter(({ atMs }) => now - atMs < DRY_RUN_WINDOW_MS)
+    .sort((a, b) => b.atMs - a.atMs);
+  const clients = seen
+    .filter((a) => a === seen.find((b) => a.subject === b.subject && a.issuer === b.issuer))
+    .slice(0, DRY_RUN_CLIENTS_MAX)
+    .map(({ atMs, ...client }) => ({ ...client, lastSeen: formatTime(atMs) }));
+  return { prefixes, clients };
+}

@@ -1,0 +1,56 @@
+/**
+ * A store is one KVCluster, or a parent and one KVCluster for each further shard. The parent is
+ * shard 0. It has everything that the shards share, and it owns their objects too, so deleting a
+ * shard's KVCluster stops no pod (docs/adr/0014-shards-on-kubernetes.md).
+ */
+import type { KVCluster } from "./api/types.ts";
+import { type ChildNames, childNames, STORE_LABEL, shardName } from "./names.ts";
+
+/** Whether the operator has created this KVCluster for a further shard. */
+export function isShard({ spec }: KVCluster): boolean {
+  return spec.shardOf !== undefined;
+}
+
+/** The KVCluster that the user has created: this one, or its parent. */
+export function storeOf({ metadata, spec }: KVCluster): { name: string; uid: string } {
+  const { name, uid } = spec.shardOf ?? metadata;
+  return { name, uid };
+}
+
+/** Whether this is a parent that has shards, or is set up for them. */
+export function hasSharding({ spec, status }: KVCluster): boolean {
+  return spec.sharding !== undefined || status?.sharding !== undefined;
+}
+
+/** The nodes' setting `sharding.shard`. Null: they have none. */
+export function shardNumberOf(cluster: KVCluster): number | null {
+  return cluster.spec.shardOf?.number ?? (hasSharding(cluster) ? 0 : null);
+}
+
+/** The names of this KVCluster and of the shards that it has or will have. */
+export function shardNames({ metadata, spec, status }: KVCluster): readonly string[] {
+  const highest = status?.sharding?.shards.at(-1)?.number ?? 0;
+  const length = Math.max(spec.sharding?.shards ?? 1, highest + 1);
+  return Array.from({ length }, (_, number) => shardName(metadata.name, number));
+}
+
+/** The names of the objects that a KVCluster uses. A shard has only four of its own. */
+export function namesOf(cluster: KVCluster): ChildNames {
+  const own = childNames(cluster.metadata.name);
+  if (!isShard(cluster)) return own;
+  const { statefulSet, headlessService, configMap, podDisruptionBudget } = own;
+  const shared = childNames(storeOf(cluster).name);
+  return { ...shared, statefulSet, headlessService, configMap, podDisruptionBudget };
+}
+
+/** The parent's objects that a shard reads, as `KIND/NAME`. */
+export function sharedChildren(cluster: KVCluster): readonly string[] {
+  if (!isShard(cluster)) return [];
+  const { clientService, accessConfigMap, caConfigMap } = namesOf(cluster);
+  return [`Service/${clientService}`, `ConfigMap/${accessConfigMap}`, `ConfigMap/${caConfigMap}`];
+}
+
+/** Labels that select the nodes of all shards. */
+export function storeLabels(cluster: KVCluster): Readonly<Record<string, string>> {
+  return { "app.kubernetes.io/name": "kvcluster", [STORE_LABEL]: storeOf(cluster).name };
+}
