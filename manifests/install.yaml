@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart faa6412b2742ae50d7909dd4874a65df
+# chart cda0a3ed83b394c4eecae70c3622b4c4
 ---
 apiVersion: v1
 kind: Namespace
@@ -326,7 +326,7 @@ spec:
               message: "metadata.name must be at most 52 lower-case letters, digits and '-', beginning with a letter and ending with a letter or digit: pods and Services are named after it"
             - rule: "!has(self.spec.sharding) || size(self.metadata.name) <= 48"
               message: "spec.sharding needs a name of at most 48 characters, because shards are named NAME-s15: restore a backup into a KVCluster with a shorter name"
-            - rule: "!has(self.spec.shardOf) || self.metadata.name == self.spec.shardOf.name + '-s' + string(self.spec.shardOf.number)"
+            - rule: "!has(self.spec.shardOf) || (self.metadata.name.startsWith(self.spec.shardOf.name + '-s') && self.metadata.name.substring(size(self.spec.shardOf.name) + 2) == string(self.spec.shardOf.number))"
               message: "only the operator sets spec.shardOf: set spec.sharding on the parent instead"
             - rule: "!self.metadata.name.endsWith('-peers')"
               message: "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster would have the same name"
@@ -385,6 +385,9 @@ spec:
                 sharding:
                   type: object
                   description: Spreads the keys over several Raft groups behind the same Service. Adding this field rolls the pods. Removing it moves all data to shard 0 first.
+                  x-kubernetes-validations:
+                    - rule: size(self.prefixes) > 0
+                      message: prefixes needs an entry, such as users/, or "" for all top-level directories
                   properties:
                     shards:
                       type: integer
@@ -400,8 +403,6 @@ spec:
                       default: []
                       x-kubernetes-list-type: set
                       x-kubernetes-validations:
-                        - rule: size(self) > 0
-                          message: name at least one prefix, such as users/, or "" for all top-level directories
                         - rule: self.all(p, size(p) == 0 || !self.exists(q, p != q && p.startsWith(q)) || p.substring(0, p.substring(0, size(p) - 1).lastIndexOf('/') + 1) in self)
                           message: "a prefix within another would cut a partition: also name each directory in between, such as a/b/ for a/ and a/b/c/"
                       items:

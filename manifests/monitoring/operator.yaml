@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart faa6412b2742ae50d7909dd4874a65df
+# chart cda0a3ed83b394c4eecae70c3622b4c4
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

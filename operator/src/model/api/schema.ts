@@ -57,9 +57,11 @@ const root = Type.Object(
           "shards are named NAME-s15: restore a backup into a KVCluster with a shorter name",
       },
       {
+        // The API server knows no bound for string(), so appending it exceeds the cost budget.
         rule:
-          "!has(self.spec.shardOf) || " +
-          "self.metadata.name == self.spec.shardOf.name + '-s' + string(self.spec.shardOf.number)",
+          "!has(self.spec.shardOf) || (self.metadata.name.startsWith(self.spec.shardOf.name + " +
+          "'-s') && self.metadata.name.substring(size(self.spec.shardOf.name) + 2) == " +
+          "string(self.spec.shardOf.number))",
         message: "only the operator sets spec.shardOf: set spec.sharding on the parent instead",
       },
       {

@@ -40,10 +40,6 @@ export const shardingSchema = Type.Object(
       unique: "value",
       rules: [
         {
-          rule: "size(self) > 0",
-          message: 'name at least one prefix, such as users/, or "" for all top-level directories',
-        },
-        {
           rule:
             "self.all(p, size(p) == 0 || !self.exists(q, p != q && p.startsWith(q)) || " +
             "p.substring(0, p.substring(0, size(p) - 1).lastIndexOf('/') + 1) in self)",
@@ -63,6 +59,13 @@ export const shardingSchema = Type.Object(
     description:
       "Spreads the keys over several Raft groups behind the same Service. Adding this field rolls " +
       "the pods. Removing it moves all data to shard 0 first.",
+    // Not a rule of the list, because the API server checks a field's default against its rules.
+    ...checked([
+      {
+        rule: "size(self.prefixes) > 0",
+        message: 'prefixes needs an entry, such as users/, or "" for all top-level directories',
+      },
+    ]),
   },
 );
 
