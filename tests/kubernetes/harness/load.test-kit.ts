@@ -141,7 +141,7 @@ function assertNoFailure({ requests, failures }: LoadReport["ordinary"]): void {
 }
 
 /** A file and everything that it imports by a relative path. */
-function sourcesOf(file: string, found = new Set<string>()): ReadonlySet<string> {
+export function sourcesOf(file: string, found: Set<string> = new Set()): ReadonlySet<string> {
   if (found.has(file)) return found;
   found.add(file);
   const source = readFileSync(join(root, file), "utf8");

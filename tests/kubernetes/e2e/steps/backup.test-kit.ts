@@ -57,7 +57,7 @@ export async function checkRestored(setup: BackupSetup, original: Original): Pro
 }
 
 /** Runs the sample's job for this store; `cut.kvsnap` is the beginning of `whole.kvsnap`. */
-async function runBackupJob(stage: Stage, store: Store): Promise<void> {
+export async function runBackupJob(stage: Stage, store: Store): Promise<void> {
   const { namespace, name, url } = store;
   const more = [
     "mv /backups/store-*.kvsnap /backups/whole.kvsnap",

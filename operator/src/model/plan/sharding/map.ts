@@ -1,9 +1,11 @@
 /** Brings the store's shard map in line with the spec. The store moves the data by itself. */
+
 import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
 import type { KVCluster } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
 import { memberAddresses } from "../../names.ts";
 import type { StoreAction } from "../action.ts";
+import { conditionOf } from "../status/condition.ts";
 import type { Parent } from "./children.ts";
 import { isJoined, type ShardFact } from "./facts.ts";
 
@@ -57,13 +59,20 @@ function isHealthy({ state, cluster, pods }: ShardFact): boolean {
   );
 }
 
+function isStuck({ conflict, cluster }: ShardFact): boolean {
+  return conflict !== null || conditionOf(cluster?.status, "Degraded")?.status === "True";
+}
+
 function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | null {
   const { map, wanted } = sharding;
   // The first map needs every member of shard 0, with the setting that its roll brings.
   if (map === null || (map.shards.length === 1 && !isSettled)) return null;
   const current = requestOf(map);
   const shards = map.shards.slice(1, wanted).map(toAddress);
-  for (const shard of sharding.shards.filter(({ number }) => number < wanted)) {
+  const added = sharding.shards.filter((shard) => shard.number < wanted && !isJoined(shard));
+  // Shards that join together get even shares, and no range moves twice.
+  const areComplete = added.every((shard) => isHealthy(shard) || isStuck(shard));
+  for (const shard of areComplete ? added : []) {
     const isNext = shard.number === shards.length + 1 && isHealthy(shard);
     const address = isNext ? addressOf(shard.cluster) : null;
     if (address !== null) shards.push(address);

@@ -1,0 +1,128 @@
+/** Day 2 of a sharded store. Each test builds on the ones before it. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { restoreOf, runBackupJob } from "../e2e/steps/backup.test-kit.ts";
+import { mustRun } from "../harness/kube.test-kit.ts";
+import { setStage } from "../harness/stage.test-kit.ts";
+import { describeStatus } from "../harness/store.test-kit.ts";
+import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
+import { SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
+
+const pluginDirectory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
+const plugin = join(pluginDirectory, "kubectl-kv");
+symlinkSync(join(import.meta.dirname, "../../../cli/bin/kv.js"), plugin);
+after(() => rmSync(pluginDirectory, { recursive: true }));
+
+const options = { timeout: 900_000 };
+const patience = { withinMs: 180_000 };
+
+let store: ShardedStore;
+const stage = setStage("shards", {
+  prepare: async (it) => {
+    store = await ShardedStore.create(it, { replicas: 1, ...sharding(1) });
+  },
+});
+
+function kv(...args: readonly string[]): Promise<string> {
+  const command = [plugin, ...args, "-n", store.parent.namespace];
+  return mustRun(process.execPath, command, { timeoutMs: 600_000 });
+}
+
+async function podUids(): Promise<readonly string[]> {
+  return (await store.pods()).map(({ metadata }) => metadata.uid).sort();
+}
+
+test("the dry run names a client whose requests sharding would reject", options, async () => {
+  const shell = await stage().startShell(store.parent, "shell");
+  const deleteAll = () => shell.curl("-X DELETE", "/v1/kv?prefix=load/");
+  assert.equal((await deleteAll()).status, 200);
+  const listed = async () =>
+    (await store.parent.status()).sharding?.dryRun?.clients[0] ?? new NotYet("no client");
+  assert.match((await becomes("it's listed", listed, patience)).subject, /:load$/);
+
+  await store.reshard(3);
+  assert.match((await deleteAll()).body, /CROSS_PARTITION/);
+  assert.match(await store.kubectl("get", "kvc", "store"), /SHARDS.*\n.* 3\/3 /);
+});
+
+test("editing and deleting a shard's KVCluster restarts no pod", options, async () => {
+  const before = await podUids();
+  const [edited, deleted] = [stage().store("store-s1"), stage().store("store-s2")];
+  const { failures } = await store.underLoad(async () => {
+    await edited.change({ replicas: 0, podTemplate: { nodeSelector: { no: "where" } } });
+    await deleted.delete();
+    await Promise.all([edited.settles(), deleted.settles()]);
+    await store.isReady();
+  });
+  assert.deepEqual(failures, []);
+  assert.deepEqual(await podUids(), before);
+  assert.doesNotMatch(JSON.stringify((await edited.resource()).spec), /where/);
+});
+
+test("replicas and volumes grow in all shards, and the leaders spread", options, async () => {
+  const { failures } = await store.underLoad(async () => {
+    const tls = { certificateLifetime: "24h" };
+    await store.change({ replicas: 3, storage: { size: "600Mi" }, tls });
+    const areSpread = async (): Promise<true | NotYet> => {
+      const nodes = (await store.parent.status()).sharding?.shards.flatMap(
+        (one) => one.leaderNode ?? [],
+      );
+      return new Set(nodes).size === 3 || new NotYet(String(nodes));
+    };
+    await becomes("each leader has its own machine", areSpread, patience);
+  });
+  assert.deepEqual(failures, []);
+  const sizes = await store.kubectl("get", "pvc", "-o=jsonpath={..requests.storage}");
+  assert.deepEqual(sizes.split(" "), Array(9).fill("600Mi"));
+  const places = (await store.pods()).map(
+    ({ metadata, spec }) => `${metadata.labels?.["kvcluster.io/shard"]} ${spec.nodeName}`,
+  );
+  assert.equal(new Set(places).size, 9);
+});
+
+for (const [number, name] of ["store", "store-s1"].entries()) {
+  test(`shard ${number} recovers its quorum while the others serve`, options, async () => {
+    const shard = stage().store(name);
+    const others = await stage().store("store-s2").uids();
+    await store.kubectl("delete", "pvc", "--wait=false", `data-${name}-0`, `data-${name}-1`);
+    await store.kubectl("delete", "pod", "-l", shard.selector, "--force", "--grace-period=0");
+    const remedy = new RegExp(`Available=False.*shard ${number}.*kubectl kv recover ${name} `);
+    const isNamed = async (): Promise<true | NotYet> => {
+      const status = describeStatus(await store.parent.status());
+      return remedy.test(status) || new NotYet(status);
+    };
+    await becomes("the parent names the remedy", isNamed, patience);
+    await kv("put", "store", "load/y/meanwhile", name);
+
+    await kv("recover", name, "--yes");
+    await store.isReady();
+    await store.assertNothingLost();
+    assert.match(await kv("get", "store", "load/y/meanwhile"), new RegExp(name));
+    assert.deepEqual(await stage().store("store-s2").uids(), others);
+  });
+}
+
+test("all shards hibernate and wake up", options, async () => {
+  await store.change({ replicas: 0 });
+  assert.deepEqual(await store.pods(), []);
+  await store.change({ replicas: 3 });
+  await store.assertNothingLost();
+});
+
+test("a backup restores all shards", options, async () => {
+  await runBackupJob(stage(), store.parent);
+  await store.parent.delete();
+  await store.kubectl("delete", "pvc", "-l", "kvcluster.io/store=store");
+  const bootstrap = restoreOf("whole.kvsnap");
+  await store.parent.create({ ...SHARDED_SPEC, ...sharding(3), replicas: 1, bootstrap });
+  await store.isReady();
+  await store.assertNothingLost();
+});
+
+test("three shards on volumes of 512 MiB hold 540 MiB of random values", options, async () => {
+  for (let round = 0; round < 18; round += 1) await store.ask("/fill/30");
+  await store.assertNothingLost();
+});
