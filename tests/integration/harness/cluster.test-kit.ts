@@ -194,8 +194,8 @@ export class TestCluster {
 
   async #areVoters(nodes: readonly TestNode[]): Promise<boolean> {
     for (const node of nodes) {
-      const { ready } = await this.at(node).readiness({ timeoutMs: 1_000 });
-      if (!ready) return false;
+      const { ready, detached } = await this.at(node).readiness({ timeoutMs: 1_000 });
+      if (!(ready || detached)) return false;
       const { members } = await this.at(node).cluster({ timeoutMs: 1_000 });
       if (members.some(({ role }) => role === "learner")) return false;
       if (!nodes.every(({ name }) => members.some((member) => member.name === name))) return false;
