@@ -45,7 +45,16 @@ function columns(table: string): Readonly<Record<string, string>> {
 export async function createSample(reader: Reader, store: Store): Promise<number> {
   const { value: printed, seconds } = await timed(() => reader.type(create));
   const shown = columns(printed);
-  assert.deepEqual(Object.keys(shown), ["NAME", "READY", "MEMBERS", "LEADER", "VERSION", "AGE"]);
+  assert.deepEqual(Object.keys(shown), [
+    "NAME",
+    "READY",
+    "MEMBERS",
+    "LEADER",
+    "VERSION",
+    "SHARDS",
+    "MOVE",
+    "AGE",
+  ]);
   await store.settles();
   // A settled store is looked at every half minute, and a leader may go meanwhile.
   const settled = await becomes(
