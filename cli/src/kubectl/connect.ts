@@ -8,6 +8,7 @@ import { NotFoundError } from "../exit-codes.ts";
 import { assertNamed, type ReachedCluster } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 import { Kubectl, type KubeFlags } from "./kubectl.ts";
+import { getCluster, getStore, type KVCluster, type Shard } from "./kvcluster.ts";
 import type { PodForwards } from "./port-forward.ts";
 
 export interface PluginFlags extends KubeFlags {
@@ -20,24 +21,6 @@ export interface PluginParts {
   readonly forwards: PodForwards;
 }
 
-/** What `kubectl kv` reads of a KVCluster. */
-export interface KVCluster {
-  readonly name: string;
-  readonly namespace: string;
-  /** Names of the members' pods, the leader's first. */
-  readonly pods: readonly string[];
-  /** Those of them that don't vote. */
-  readonly learners: readonly string[];
-  /** Null until the store exists. */
-  readonly clusterId: string | null;
-  readonly audience: string;
-  readonly hasTls: boolean;
-  /** Whether its pods should also accept plain HTTP. */
-  readonly isChanging: boolean;
-  /** What keeps the operator from restarting pods, or null if nothing does. */
-  readonly pausedBy: string | null;
-}
-
 export const NODE_PORT = 5000;
 /** A connection needs a process and the API server. An unreachable pod fails within seconds. */
 const limits: Partial<ClientLimits> = {
@@ -46,10 +29,16 @@ const limits: Partial<ClientLimits> = {
 };
 /** `sub` of the tokens, for the nodes' logs. */
 const USER = "kubectl-kv";
-const RESOURCE = "kvclusters.kvcluster.io";
+/** Any node serves any key, and each pod in use costs a process. The second shard is a fallback. */
+const ENTRY_SHARDS_MAX = 2;
+/** The client's limit. */
+const ENDPOINTS_MAX = 64;
 
 export interface FoundCluster {
+  /** The one that was named, with the settings of its store. */
   readonly cluster: KVCluster;
+  /** All shards of its store. */
+  readonly shards: readonly Shard[];
   /** Pinned to a context and a namespace, because the kubeconfig may change in the meantime. */
   readonly flags: PluginFlags;
   readonly kubectl: Kubectl;
@@ -71,67 +60,39 @@ export async function findCluster(
   const found = await getCluster(new Kubectl(there, streams), name);
   const flags = { ...there, namespace: found.namespace };
   const kubectl = new Kubectl(flags, streams);
-  const hasTls = found.hasTls && !(found.isChanging && (await acceptsPlainHttp(kubectl, found)));
-  return { cluster: { ...found, hasTls }, flags, kubectl };
+  const { parent, shards } = await getStore(kubectl, found);
+  const pods = shards.flatMap((shard) => (shard.isJoined ? shard.pods : []));
+  const hasTls = parent.hasTls && !(parent.isChanging && (await acceptsPlainHttp(kubectl, pods)));
+  const { audience, pausedBy } = parent;
+  return { cluster: { ...found, hasTls, audience, pausedBy }, shards, flags, kubectl };
+}
+
+/** The pods that requests go to: those of available shards, the named one first. */
+export function entryPods({ cluster, shards }: FoundCluster): readonly string[] {
+  const joined = shards.filter(({ isJoined, pods }) => isJoined && pods.length > 0);
+  const available = joined.filter(({ isAvailable }) => isAvailable);
+  return (available.length > 0 ? available : joined)
+    .toSorted((a, b) => Number(b.name === cluster.name) - Number(a.name === cluster.name))
+    .slice(0, ENTRY_SHARDS_MAX)
+    .flatMap(({ pods }) => pods);
+}
+
+/** The pods of a command that reports on each node: all for a parent, its own for a shard. */
+export function reportedPods({ cluster, shards }: FoundCluster): readonly string[] {
+  if (cluster.shard > 0) return cluster.pods;
+  const joined = shards.filter(({ isJoined }) => isJoined);
+  return joined.flatMap(({ pods }) => pods.slice(0, Math.floor(ENDPOINTS_MAX / joined.length)));
 }
 
 /**
  * While a store changes over, some of its pods still understand only what they did before, and all
  * of them understand that. The operator marks pods that take nothing but TLS.
  */
-async function acceptsPlainHttp(kubectl: Kubectl, { pods }: KVCluster): Promise<boolean> {
+async function acceptsPlainHttp(kubectl: Kubectl, pods: readonly string[]): Promise<boolean> {
   if (pods.length === 0) return true;
   const output = "--output=jsonpath={..annotations.kvcluster\\.io/scheme}";
   const schemes = await kubectl.run("get", "pods", ...pods, "--ignore-not-found", output);
   return !schemes.includes("https");
-}
-
-async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
-  try {
-    return decodeCluster(await kubectl.get(RESOURCE, name));
-  } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
-    if (/doesn't have a resource type/.test(message)) {
-      const advice = "install the operator, or name another one with --context";
-      throw new Error(`this Kubernetes cluster has no KVClusters: ${advice}`, { cause: error });
-    }
-    if (!(error instanceof NotFoundError)) throw error;
-    const others = await kubectl.run("get", RESOURCE, "--output=name").catch(() => "");
-    const names = others.split("\n").flatMap((line) => line.split("/")[1] ?? []);
-    const known = names.length === 0 ? "this namespace has none" : `there are ${names.join(", ")}`;
-    const advice = `${known}; -n names another namespace`;
-    throw new NotFoundError(`no such KVCluster: ${name} (${advice})`, { cause: error });
-  }
-}
-
-/** A user who can write the status must not control kubectl's arguments or local paths. */
-function isPodName(text: string): boolean {
-  return /^[a-z0-9][a-z0-9.-]*$/.test(text);
-}
-
-function decodeCluster(document: unknown): KVCluster {
-  const { metadata, spec = {}, status = {} } = Object(document);
-  const { name, namespace } = metadata;
-  const members: readonly unknown[] = status.members ?? [];
-  const pods = members.map((member) => String(Object(member).name)).filter(isPodName);
-  const leading = pods.filter((pod) => pod === status.leader);
-  const [audience = `${namespace}/${name}`] = spec.auth?.audiences ?? [];
-  const { mode = status.tls?.mode ?? "Disabled", acceptPlainHttp = false } = spec.tls ?? {};
-  const fields = [
-    ["spec.paused", spec.paused],
-    ["spec.updatePolicy.pause", spec.updatePolicy?.pause],
-  ];
-  return {
-    ...{ name, namespace, audience },
-    hasTls: mode !== "Disabled",
-    isChanging: acceptPlainHttp === true,
-    pods: [...leading, ...pods.filter((pod) => pod !== status.leader)],
-    learners: members.flatMap((member) =>
-      Object(member).role === "learner" ? [String(Object(member).name)] : [],
-    ),
-    clusterId: typeof status.clusterId === "string" ? status.clusterId : null,
-    pausedBy: fields.find(([, isSet]) => isSet === true)?.[0] ?? null,
-  };
 }
 
 /** Kubernetes gives a token for an hour. A lock, a watch and the console may last longer. */
@@ -162,7 +123,7 @@ export async function findAuth(
     const ask = (): Promise<string> => kubectl.run(...args).catch(explain(TOKEN_ADVICE));
     return { getToken: await keepFresh(ask) };
   }
-  const secret = `${cluster.name}-auth`;
+  const secret = `${cluster.store}-auth`;
   const document = await kubectl.get("secret", secret).catch(explain(SECRET_ADVICE));
   const encoded: unknown = Object(document).data?.["jwt-secret"];
   if (typeof encoded !== "string") throw new Error(`the Secret ${secret} has no jwt-secret`);
@@ -191,9 +152,12 @@ function explain(advice: string) {
 }
 
 /** The CA that the nodes' certificates are from; nothing for plain HTTP. */
-export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Promise<TlsSettings> {
+export async function findTls(
+  kubectl: Kubectl,
+  { store, hasTls }: KVCluster,
+): Promise<TlsSettings> {
   if (!hasTls) return {};
-  const configMap = `${name}-ca`;
+  const configMap = `${store}-ca`;
   const document = await kubectl.get("configmap", configMap).catch(explain(TLS_ADVICE));
   const ca: unknown = Object(document).data?.["ca.crt"];
   if (typeof ca === "string") return { ca };
@@ -201,19 +165,19 @@ export async function findTls(kubectl: Kubectl, { name, hasTls }: KVCluster): Pr
 }
 
 /** As members know each other, and as their certificates name them. */
-export function hostOf({ name, namespace }: KVCluster, pod: string): string {
-  return `${pod}.${name}-peers.${namespace}.svc`;
+export function hostOf({ namespace }: KVCluster, pod: string): string {
+  return `${pod}.${pod.replace(/-\d+$/, "")}-peers.${namespace}.svc`;
 }
 
 /** The members' addresses are those that they have for each other, through a tunnel. */
-export async function connectToCluster(
-  name: string,
-  given: PluginFlags,
-  { streams, forwards }: PluginParts,
+export async function connectToPods(
+  { cluster, flags, kubectl }: FoundCluster,
+  pods: readonly string[],
+  { forwards }: PluginParts,
 ): Promise<ReachedCluster> {
-  const { cluster, flags, kubectl } = await findCluster(name, given, streams);
-  const { namespace, pods, hasTls } = cluster;
-  const opening = openAny(cluster, (pod) => forwards.open(kubectl, pod, NODE_PORT));
+  // Questions name the store, because a deletion through one shard affects all of them.
+  const { store: name, namespace, hasTls } = cluster;
+  const opening = openAny({ ...cluster, pods }, (pod) => forwards.open(kubectl, pod, NODE_PORT));
   // If both fail, the first says more.
   opening.catch(() => {});
   const auth = await findAuth(kubectl, cluster, flags);

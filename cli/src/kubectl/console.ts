@@ -7,6 +7,7 @@ import type { Command } from "commander";
 import { withStops } from "../commands/lock.ts";
 import { actionOf, type Session } from "../session.ts";
 import {
+  entryPods,
   findAuth,
   findCluster,
   findTls,
@@ -40,10 +41,11 @@ async function openConsole(
   [name = ""]: readonly string[],
   { flags, forwards }: { readonly flags: ConsoleFlags; readonly forwards: PluginParts["forwards"] },
 ): Promise<void> {
-  const { cluster, kubectl } = await findCluster(name, session.flags, session.streams);
+  const found = await findCluster(name, session.flags, session.streams);
+  const { cluster, kubectl } = found;
   const auth = await findAuth(kubectl, cluster, session.flags);
   const tls = await findTls(kubectl, cluster);
-  let { pods } = cluster;
+  let pods = entryPods(found);
   const connect = () =>
     openAny({ ...cluster, pods }, async (pod) => {
       const socket = await forwards.connect(kubectl, pod, NODE_PORT);

@@ -103,6 +103,16 @@ export class Kubectl {
   }
 }
 
+/** Returns null if the API server is unreachable, such as during its upgrade. */
+export async function unlessUnreachable<T>(reading: Promise<T>): Promise<T | null> {
+  try {
+    return await reading;
+  } catch (error) {
+    if (error instanceof KVClientError && error.code === "UNREACHABLE") return null;
+    throw error;
+  }
+}
+
 const AWAY =
   /Unable to connect|connection to the server|i\/o timeout|\((ServiceUnavailable|\w*Timeout)\)/;
 

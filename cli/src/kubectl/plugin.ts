@@ -9,7 +9,13 @@ import { CLUSTER_ARGUMENT, groupCommands } from "../overview.ts";
 import { addStoreCommands, runProgram, withOutput } from "../program.ts";
 import { actionOf } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
-import { connectToCluster, type PluginFlags } from "./connect.ts";
+import {
+  connectToPods,
+  entryPods,
+  findCluster,
+  type PluginFlags,
+  reportedPods,
+} from "./connect.ts";
 import { addConsoleCommand } from "./console.ts";
 import { PodForwards } from "./port-forward.ts";
 import { addRecoverCommand } from "./recover.ts";
@@ -22,6 +28,7 @@ Examples:
   kubectl kv put store greeting hello   write a value
   kubectl kv get store greeting -n shop
   kubectl kv list store --prefix users/
+  kubectl kv shards store               shards, ranges and the running move
   kubectl kv console store              the web console, signed in
   kubectl kv restart store              one pod at a time, the leader last
   kubectl kv backup store store.kvsnap
@@ -39,6 +46,9 @@ const ownCommands: ReadonlySet<string> = new Set([
   "console",
   "support-bundle",
 ]);
+
+/** Commands that report on each endpoint. */
+const nodeCommands: ReadonlySet<string> = new Set(["status", "hash", "check"]);
 
 /** Commands are made with the argument that `kv` doesn't have, before their own. */
 class PluginCommand extends Command {
@@ -76,7 +86,15 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
     if (ownCommands.has(command.name())) return;
     const flags = command.optsWithGlobals<PluginFlags>();
     const name = command.args.shift() ?? "";
-    command.setOptionValue("reached", await connectToCluster(name, flags, parts));
+    const found = await findCluster(name, flags, streams);
+    const pods =
+      nodeCommands.has(command.name()) && command.parent === program
+        ? reportedPods(found)
+        : entryPods(found);
+    command.setOptionValue("reached", await connectToPods(found, pods, parts));
+    // A shard's name stands for --shard.
+    const { shard } = found.cluster;
+    if (shard > 0 && !("shard" in flags)) command.setOptionValue("shard", String(shard));
   });
   return program;
 }

@@ -3,15 +3,15 @@
  * a KVRestore. The operator decides and does the work, so interrupting this is harmless.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { KVClientError } from "@kvcluster/client/internal";
 import type { ClusterStatus } from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
 import { toYaml } from "../output/yaml.ts";
 import { actionOf, createClient, Session } from "../session.ts";
 import { parseDuration, type ReachedCluster } from "../settings.ts";
-import { connectToCluster, findCluster, type KVCluster, type PluginParts } from "./connect.ts";
-import type { Kubectl } from "./kubectl.ts";
+import { connectToPods, type FoundCluster, findCluster, type PluginParts } from "./connect.ts";
+import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
+import { getCluster, getStore, type KVCluster, type Shard } from "./kvcluster.ts";
 
 const POLL_MS = 2_000;
 const RESOURCE = "kvrestores.kvcluster.io";
@@ -86,13 +86,13 @@ async function queryMember(
 }
 
 async function queryMembers(
-  session: Session,
-  cluster: KVCluster,
+  found: FoundCluster,
   parts: PluginParts,
 ): Promise<readonly MemberReport[]> {
+  const { cluster } = found;
   const names = cluster.pods.toSorted();
   try {
-    const reached = await connectToCluster(cluster.name, session.flags, parts);
+    const reached = await connectToPods(found, cluster.pods, parts);
     return await Promise.all(names.map((name) => queryMember(reached, cluster, name)));
   } catch (error) {
     // No pod may be running. The operator reads the volumes without them.
@@ -118,12 +118,14 @@ function rowOf(member: MemberReport): readonly string[] {
 export function describeRecovery(
   members: readonly MemberReport[],
   skipped: readonly string[],
+  otherShards: readonly Shard[] = [],
 ): readonly string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
   const responding = voters.filter(({ state }) => state === "intact").length;
   if (responding > voters.length / 2) {
     const count = `${responding} of ${voters.length} voters respond`;
-    throw new Error(`${count}, which is a quorum: the operator replaces lost members by itself`);
+    const text = `${count}, which is a quorum: the operator replaces lost members by itself`;
+    throw new Error([text, ...adviceFor(otherShards)].join("\n"));
   }
   const used = members.filter(({ name }) => !skipped.includes(name));
   const unknown = used.filter(({ state }) => state === "unknown").map(({ name }) => name);
@@ -140,14 +142,39 @@ export function describeRecovery(
     `No response from ${unknown.join(", ")}. If that is temporary, waiting loses nothing.`,
     "The recovery reads their volumes, too, and waits for them unless you use --skip.",
   ];
+  const isSharded = otherShards.length > 0;
+  const nodes = isSharded ? "This shard's nodes" : "All nodes";
+  const compacted = isSharded
+    ? "The whole store is compacted, on all shards"
+    : "Earlier revisions count as compacted";
   return [
     ...(unknown.length > 0 ? unread : []),
-    `All nodes stop, and a new cluster starts from the most advanced log${likely}.`,
+    `${nodes} stop, and a new cluster starts from the most advanced log${likely}.`,
     `- Acknowledged writes that reached only ${others} are lost.`,
     "- Writes in that log that were never acknowledged take effect.",
-    "- Earlier revisions count as compacted, so watchers have to list again.",
+    `- ${compacted}, so watchers have to list again.`,
     "- The old volume claims are kept until you delete them.",
+    ...adviceFor(otherShards),
   ];
+}
+
+/** One line for each shard that needs a person. A recovered shard can't rejoin without them. */
+function adviceFor(shards: readonly Shard[]): readonly string[] {
+  return shards.flatMap(({ shard, name, namespace, availability }) => {
+    if (availability === "DataLost") {
+      return `Shard ${shard} (${name}) has lost all its data: restore a backup of the store`;
+    }
+    const command = `kubectl kv recover ${name} --namespace=${namespace}`;
+    const text = `Shard ${shard} has no quorum. Restore its members, or run: ${command}`;
+    return availability === "QuorumLost" || availability === "RecoveryRequired" ? text : [];
+  });
+}
+
+/** Empty unless the cluster is one of several shards that are part of the store. */
+function otherShardsOf(shards: readonly Shard[], { name }: KVCluster): readonly Shard[] {
+  const joined = shards.filter(({ isJoined }) => isJoined);
+  const others = joined.filter((shard) => shard.name !== name);
+  return others.length < joined.length ? others : [];
 }
 
 function parseSkipped(text: string | undefined, { name }: KVCluster): readonly string[] {
@@ -190,20 +217,22 @@ interface Recovery {
   readonly session: Session;
   readonly kubectl: Kubectl;
   readonly cluster: KVCluster;
+  readonly found: FoundCluster;
   readonly flags: RecoverFlags;
   readonly skipped: readonly string[];
 }
 
 /** @returns the name of the new KVRestore; null after a dry run */
 async function start(recovery: Recovery, parts: PluginParts): Promise<string | null> {
-  const { session, kubectl, cluster, flags, skipped } = recovery;
+  const { session, kubectl, cluster, found, flags, skipped } = recovery;
   const { name, namespace, clusterId } = cluster;
   if (clusterId === null) throw new Error(`${name} has no store yet, so nothing can be recovered`);
-  const members = await queryMembers(session, cluster, parts);
+  const members = await queryMembers(found, parts);
   // Standard output is for the manifest or the result.
   const notes = new Session({ ...session.streams, stdout: session.streams.stderr }, {});
   await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...members.map(rowOf)]);
-  await session.note(`\n${describeRecovery(members, skipped).join("\n")}\n`);
+  const lines = describeRecovery(members, skipped, otherShardsOf(found.shards, cluster));
+  await session.note(`\n${lines.join("\n")}\n`);
   if (flags.dryRun === true) {
     const naming = { name: `${name}-recovery-${clusterId.slice(0, 8)}` };
     const manifest = manifestOf(cluster, skipped, naming);
@@ -230,23 +259,33 @@ async function resume(recovery: Recovery, restore: Restore): Promise<string | nu
   return restore.name;
 }
 
-/** null: the API server is unreachable for now. */
-async function readRestore(kubectl: Kubectl, name: string): Promise<Restore | null> {
-  try {
-    return decodeRestore(await kubectl.get(RESOURCE, name));
-  } catch (error) {
-    if (error instanceof KVClientError && error.code === "UNREACHABLE") return null;
-    throw error;
+/** A KVRestore succeeds once the shard has a leader. It serves only after it has rejoined. */
+async function readRestore({ kubectl, cluster, found }: Recovery, name: string): Promise<Restore> {
+  const restore = decodeRestore(await kubectl.get(RESOURCE, name));
+  const isSharded = otherShardsOf(found.shards, cluster).length > 0;
+  if (restore.phase !== "Succeeded" || !isSharded) return restore;
+  const { shards } = await getStore(kubectl, await getCluster(kubectl, cluster.store));
+  const own = shards.find((shard) => shard.name === cluster.name);
+  const isNew = own !== undefined && own.clusterId === restore.status["clusterId"];
+  if (isNew && (!own.isJoined || (own.isAvailable && own.hasReadyPod))) return restore;
+  const advice = adviceFor(otherShardsOf(shards, cluster));
+  if (advice.length > 0) {
+    const text = `${cluster.name} is recovered, and rejoins the store once every shard has a leader`;
+    throw new Error([text, ...advice].join("\n"));
   }
+  const message = `waiting for shard ${cluster.shard} to rejoin the store`;
+  return { ...restore, phase: "Rejoining", message };
 }
 
 async function follow(recovery: Recovery, name: string, waitMs: number): Promise<void> {
-  const { session, kubectl, cluster, flags } = recovery;
+  const { session, cluster, flags } = recovery;
   const deadlineMs = performance.now() + waitMs;
-  const inspect = `kubectl describe kvrestore ${name} --namespace=${cluster.namespace}`;
   let shown = "";
   for (;;) {
-    const restore = await readRestore(kubectl, name);
+    const restore = await unlessUnreachable(readRestore(recovery, name));
+    const what =
+      restore?.phase === "Rejoining" ? `kvcluster ${cluster.store}` : `kvrestore ${name}`;
+    const inspect = `kubectl describe ${what} --namespace=${cluster.namespace}`;
     if (restore?.phase === "Succeeded") return await printResult(recovery, restore);
     if (restore?.isStalled === true) throw new Error(`${restore.message}\nSee: ${inspect}`);
     if (restore !== null && restore.message !== shown) await session.note(restore.message);
@@ -276,12 +315,13 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
     flags: RecoverFlags,
   ): Promise<void> => {
     const waitMs = flags.wait === false ? 0 : parseDuration(flags.wait, "--wait") * 1_000;
-    const { cluster, kubectl } = await findCluster(name, session.flags, session.streams);
+    const found = await findCluster(name, session.flags, session.streams);
+    const { cluster, kubectl } = found;
     if (cluster.pausedBy === "spec.paused") {
       throw new Error("spec.paused is true, so the operator would do nothing: set it to false");
     }
     const skipped = parseSkipped(flags.skip, cluster);
-    const recovery = { session, kubectl, cluster, flags, skipped };
+    const recovery = { session, kubectl, cluster, found, flags, skipped };
     const unfinished = await findUnfinished(kubectl, cluster);
     const restore = await (unfinished === null
       ? start(recovery, parts)
@@ -292,7 +332,7 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
   };
   program
     .command("recover")
-    .description("rebuild a store that has lost its quorum from the most advanced surviving member")
+    .description("rebuild a store or shard that has no quorum from its most advanced member")
     .summary("recover from a lost quorum")
     .option("--skip <members>", "don't wait for the volumes of these members: store-1,store-2")
     .option("--dry-run", "print the KVRestore instead of creating it")

@@ -1,11 +1,11 @@
 /** `kubectl kv restart`: a rolling restart. The operator decides when each pod is replaced. */
 import { setTimeout as pause } from "node:timers/promises";
-import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { actionOf, type Session } from "../session.ts";
 import { parseDuration } from "../settings.ts";
 import { findCluster, type PluginParts } from "./connect.ts";
-import type { Kubectl } from "./kubectl.ts";
+import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
+import type { KVCluster } from "./kvcluster.ts";
 
 const POLL_MS = 2_000;
 
@@ -27,14 +27,32 @@ export function rollOf(statefulSet: unknown): Roll {
   return { pods, restarted, ready, isDone: isSeen && restarted === pods && ready === pods };
 }
 
-/** Returns null if the API server is unreachable, such as during its upgrade. */
-async function observeRoll(kubectl: Kubectl, name: string): Promise<Roll | null> {
-  try {
-    return rollOf(await kubectl.get("statefulset", name));
-  } catch (error) {
-    if (error instanceof KVClientError && error.code === "UNREACHABLE") return null;
-    throw error;
-  }
+function annotationOf(statefulSet: unknown, name: string): unknown {
+  return Object(statefulSet).spec?.template?.metadata?.annotations?.[name];
+}
+
+/** The progress of all shards, given the parent's StatefulSet first. Pure. */
+export function storeRollOf([parent, ...others]: readonly unknown[]): Roll {
+  const restartedAt = annotationOf(parent, "kubectl.kubernetes.io/restartedAt");
+  return others.reduce<Roll>((sum, statefulSet) => {
+    const { pods, restarted, ready, isDone } = rollOf(statefulSet);
+    // A shard looks up to date until its turn comes.
+    const hasBegun = annotationOf(statefulSet, "kvcluster.io/parent-restarted-at") === restartedAt;
+    return {
+      pods: sum.pods + pods,
+      restarted: sum.restarted + (hasBegun ? restarted : 0),
+      ready: sum.ready + ready,
+      isDone: sum.isDone && hasBegun && isDone,
+    };
+  }, rollOf(parent));
+}
+
+async function observeRoll(kubectl: Kubectl, { name, reports }: KVCluster): Promise<Roll> {
+  const names = reports.filter(({ isJoined }) => isJoined).map((shard) => shard.name);
+  if (names.length < 2) return rollOf(await kubectl.get("statefulset", name));
+  // A draining shard may be deleted in the meantime.
+  const list = await kubectl.get("statefulsets", "--ignore-not-found", ...names);
+  return storeRollOf(Object(list).items);
 }
 
 function describe({ pods, restarted, ready }: Roll): string {
@@ -68,7 +86,7 @@ async function restart(
   const deadlineMs = performance.now() + waitMs;
   let reported = -1;
   for (;;) {
-    const roll = await observeRoll(kubectl, name);
+    const roll = await unlessUnreachable(observeRoll(kubectl, cluster));
     if (roll !== null && roll.restarted !== reported && !session.wantsDocuments) {
       await session.note(`${roll.restarted} of ${roll.pods} pods are new`);
     }
@@ -90,7 +108,7 @@ async function restart(
 export function addRestartCommand(program: Command, { streams }: PluginParts): void {
   program
     .command("restart")
-    .description("restart all pods one at a time, the leader last")
+    .description("restart all pods one at a time, shard by shard, each leader last")
     .summary("restart the pods, one by one")
     .option("--wait <time>", "how long to wait until all are back: 90s, 15m", "30m")
     .option("--no-wait", "don't wait")

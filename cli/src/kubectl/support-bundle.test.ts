@@ -86,7 +86,7 @@ test("a support bundle has no secret, and says what it lacks", async () => {
   const about = (name: string): object => ({ involvedObject: { name }, message: `about ${name}` });
   const { plugin, calls } = fakeKubectl({
     ...responsesFor(new URL(node.url).port),
-    "get pods --selector=kvcluster.io/cluster=store --output=name": { out: "pod/store-2\n" },
+    "get pods --selector=kvcluster.io/cluster in (store) --output=name": { out: "pod/store-2\n" },
     "logs store-0 --all-containers --ignore-errors": { out: log },
     logs: { out: "ready" },
     "get events": { out: { items: [about("data-store-0"), about("stores"), about("billing")] } },

@@ -18,14 +18,9 @@ import { version } from "../installed.ts";
 import { toYaml } from "../output/yaml.ts";
 import { actionOf, createClient, type Session } from "../session.ts";
 import type { ReachedCluster } from "../settings.ts";
-import {
-  connectToCluster,
-  findAuth,
-  findCluster,
-  type KVCluster,
-  type PluginParts,
-} from "./connect.ts";
+import { connectToPods, findAuth, findCluster, type PluginParts } from "./connect.ts";
 import type { Kubectl } from "./kubectl.ts";
+import type { KVCluster } from "./kvcluster.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
 /** Of each container: the newest lines. */
@@ -53,30 +48,38 @@ type Contents = () => Promise<unknown>;
 interface Collection {
   readonly kubectl: Kubectl;
   readonly cluster: KVCluster;
+  /** The KVClusters of all shards, also those that are being recreated or removed. */
+  readonly names: readonly string[];
+  /** The members of all shards. */
+  readonly members: readonly string[];
   /** Also of those that aren't members, such as the first ones of a store that doesn't start. */
   readonly pods: readonly string[];
   readonly forwards: PluginParts["forwards"];
 }
 
-function selectorOf({ name }: KVCluster): string {
-  return `--selector=kvcluster.io/cluster=${name}`;
+function selectorOf(names: readonly string[]): string {
+  return `--selector=kvcluster.io/cluster in (${names.join()})`;
 }
 
-async function podsOf(kubectl: Kubectl, cluster: KVCluster): Promise<readonly string[]> {
-  const args = ["get", "pods", selectorOf(cluster), "--output=name"];
+async function podsOf(kubectl: Kubectl, names: readonly string[]): Promise<readonly string[]> {
+  const args = ["get", "pods", selectorOf(names), "--output=name"];
   const found = await kubectl.run(...args).catch(() => "");
-  const names = [...found.matchAll(/^pod\/([\w.-]+)$/gm)].flatMap(([, name]) => name ?? []);
-  return [...new Set([...cluster.pods, ...names])];
+  return [...found.matchAll(/^pod\/([\w.-]+)$/gm)].flatMap(([, name]) => name ?? []);
 }
 
-function objectsOf({ kubectl, cluster }: Collection): Record<string, Contents> {
-  const { name } = cluster;
-  const selector = selectorOf(cluster);
+function objectsOf({ kubectl, cluster, names }: Collection): Record<string, Contents> {
+  const { store: name } = cluster;
+  const selector = selectorOf(names);
   return {
-    "kvcluster.yaml": () => kubectl.get("kvclusters.kvcluster.io", name),
+    ...Object.fromEntries(
+      names.map((one) => [
+        one === name ? "kvcluster.yaml" : `shards/${one}.yaml`,
+        () => kubectl.get("kvclusters.kvcluster.io", one),
+      ]),
+    ),
     "kvrestores.yaml": async () => {
       const { items } = Object(await kubectl.get("kvrestores.kvcluster.io"));
-      return [items].flat().filter((restore) => Object(restore).spec?.cluster === name);
+      return [items].flat().filter((restore) => names.includes(Object(restore).spec?.cluster));
     },
     "events.yaml": async () => {
       const { items } = Object(await kubectl.get("events", "--sort-by=.lastTimestamp"));
@@ -147,9 +150,8 @@ function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,
 ): Record<string, Contents> {
-  const { cluster } = collection;
   return Object.fromEntries(
-    cluster.pods.flatMap((pod, i) => [
+    collection.members.flatMap((pod, i) => [
       [`nodes/${pod}.metrics.txt`, () => readMetrics(collection, pod)],
       [
         `nodes/${pod}.status.yaml`,
@@ -207,13 +209,18 @@ async function write(
 
 async function makeBundle(
   session: Session,
-  [name = "", given]: readonly string[],
+  [named = "", given]: readonly string[],
   parts: PluginParts,
 ): Promise<void> {
-  const { cluster, flags, kubectl } = await findCluster(name, session.flags, session.streams);
-  const pods = await podsOf(kubectl, cluster);
-  const collection = { kubectl, cluster, pods, forwards: parts.forwards };
-  const reached = await connectToCluster(name, flags, parts).catch(
+  const found = await findCluster(named, session.flags, session.streams);
+  const { cluster, shards, flags, kubectl } = found;
+  const { store: name } = cluster;
+  const reported = shards.flatMap(({ reports }) => reports.map((shard) => shard.name));
+  const names = [...new Set([name, ...reported, named])];
+  const members = shards.flatMap((shard) => shard.pods);
+  const pods = [...new Set([...members, ...(await podsOf(kubectl, names))])];
+  const collection = { kubectl, cluster, names, members, pods, forwards: parts.forwards };
+  const reached = await connectToPods(found, members, parts).catch(
     (error: unknown) => new Error(messageOf(error), { cause: error }),
   );
   const auth =

@@ -1,0 +1,125 @@
+/** Reads a KVCluster, and those of the other shards of its store. */
+import { NotFoundError } from "../exit-codes.ts";
+import type { Kubectl } from "./kubectl.ts";
+
+const RESOURCE = "kvclusters.kvcluster.io";
+
+/** What `kubectl kv` reads of a KVCluster. */
+export interface KVCluster {
+  readonly name: string;
+  readonly namespace: string;
+  /** Name of the KVCluster that has the Secrets and the CA: this one, or its parent. */
+  readonly store: string;
+  /** Number of its shard. */
+  readonly shard: number;
+  /** Empty unless this is the parent of a sharded store. */
+  readonly reports: readonly ShardReport[];
+  /** The reason of its condition `Available`. */
+  readonly availability: string;
+  readonly hasReadyPod: boolean;
+  /** Names of the members' pods, the leader's first. */
+  readonly pods: readonly string[];
+  /** Those of them that don't vote. */
+  readonly learners: readonly string[];
+  /** Null until the store exists. */
+  readonly clusterId: string | null;
+  readonly audience: string;
+  readonly hasTls: boolean;
+  /** Whether its pods should also accept plain HTTP. */
+  readonly isChanging: boolean;
+  /** What keeps the operator from restarting pods, or null if nothing does. */
+  readonly pausedBy: string | null;
+}
+
+/** A shard as its parent reports it. */
+interface ShardReport {
+  readonly name: string;
+  /** False while it starts and after it has left: its nodes don't serve the store then. */
+  readonly isJoined: boolean;
+  readonly isAvailable: boolean;
+}
+
+export type Shard = KVCluster & ShardReport;
+
+export interface Store {
+  readonly parent: KVCluster;
+  /** By number, the parent first. An unsharded store has one. */
+  readonly shards: readonly Shard[];
+}
+
+/** Omits a shard whose KVCluster is being recreated. @param named any shard of the store */
+export async function getStore(kubectl: Kubectl, named: KVCluster): Promise<Store> {
+  const parent = named.shard === 0 ? named : await getCluster(kubectl, named.store);
+  const names = parent.reports.map(({ name }) => name);
+  if (names.length < 2) {
+    return { parent, shards: [{ ...parent, isJoined: true, isAvailable: true }] };
+  }
+  const list = await kubectl.get(RESOURCE, "--ignore-not-found", ...names);
+  const items: readonly unknown[] = Object(list).items;
+  const clusters = items.map(decodeCluster).filter(({ store }) => store === parent.name);
+  const shards = parent.reports.flatMap((report) =>
+    clusters.filter(({ name }) => name === report.name).map((one) => ({ ...one, ...report })),
+  );
+  return { parent, shards };
+}
+
+/** @throws NotFoundError naming those that exist */
+export async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
+  try {
+    return decodeCluster(await kubectl.get(RESOURCE, name));
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    if (/doesn't have a resource type/.test(message)) {
+      const advice = "install the operator, or name another one with --context";
+      throw new Error(`this Kubernetes cluster has no KVClusters: ${advice}`, { cause: error });
+    }
+    if (!(error instanceof NotFoundError)) throw error;
+    const others = await kubectl.run("get", RESOURCE, "--output=name").catch(() => "");
+    const names = others.split("\n").flatMap((line) => line.split("/")[1] ?? []);
+    const known = names.length === 0 ? "this namespace has none" : `there are ${names.join(", ")}`;
+    const advice = `${known}; -n names another namespace`;
+    throw new NotFoundError(`no such KVCluster: ${name} (${advice})`, { cause: error });
+  }
+}
+
+/** A user who can write the status must not control kubectl's arguments or local paths. */
+function isPodName(text: string): boolean {
+  return /^[a-z0-9][a-z0-9.-]*$/.test(text);
+}
+
+function decodeCluster(document: unknown): KVCluster {
+  const { metadata, spec = {}, status = {} } = Object(document);
+  const { name, namespace } = metadata;
+  const { name: store = name, number: shard = 0 } = spec.shardOf ?? {};
+  const reports: readonly unknown[] = status.sharding?.shards ?? [];
+  const conditions: readonly unknown[] = status.conditions ?? [];
+  const members: readonly unknown[] = status.members ?? [];
+  const pods = members.map((member) => String(Object(member).name)).filter(isPodName);
+  const leading = pods.filter((pod) => pod === status.leader);
+  const [audience = `${namespace}/${name}`] = spec.auth?.audiences ?? [];
+  const { mode = status.tls?.mode ?? "Disabled", acceptPlainHttp = false } = spec.tls ?? {};
+  const fields = [
+    ["spec.paused", spec.paused],
+    ["spec.updatePolicy.pause", spec.updatePolicy?.pause],
+  ];
+  return {
+    ...{ name, namespace, audience, store, shard },
+    reports: reports.map(decodeReport).filter((report) => isPodName(report.name)),
+    availability: Object(conditions.find((one) => Object(one).type === "Available")).reason ?? "",
+    hasReadyPod: status.readyReplicas > 0,
+    hasTls: mode !== "Disabled",
+    isChanging: acceptPlainHttp === true,
+    pods: [...leading, ...pods.filter((pod) => pod !== status.leader)],
+    learners: members.flatMap((member) =>
+      Object(member).role === "learner" ? [String(Object(member).name)] : [],
+    ),
+    clusterId: typeof status.clusterId === "string" ? status.clusterId : null,
+    pausedBy: fields.find(([, isSet]) => isSet === true)?.[0] ?? null,
+  };
+}
+
+function decodeReport(report: unknown): ShardReport {
+  const { name, state, available } = Object(report);
+  const isJoined = state !== "Starting" && state !== "Removing";
+  return { name: String(name), isJoined, isAvailable: available === true };
+}

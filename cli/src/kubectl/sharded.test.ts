@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createServer } from "node:https";
+import { join } from "node:path";
+import { test } from "node:test";
+import { createCa, issueCertificate, validForDays } from "../../../certificates/src/index.ts";
+import { listenOn, startBackend } from "../../../client/testing/http/backend.ts";
+import { shardsOf } from "../../../client/testing/shards.ts";
+import { makeDirectory } from "../../testing/cli.ts";
+import { fakeKubectl, type Response, responsesFor } from "../../testing/kubectl.ts";
+import { exitCodes } from "../exit-codes.ts";
+import type { Shard } from "./kvcluster.ts";
+import { describeRecovery, type MemberReport } from "./recover.ts";
+import { storeRollOf } from "./restart.ts";
+
+type State = "Serving" | "Starting" | "QuorumLost" | "Rejoining";
+
+const GET = "get kvclusters.kvcluster.io";
+const NO_PODS = { "port-forward": { err: "error: pod is not running" } };
+
+/** A store with one member for each shard. */
+function sharded(
+  states: readonly State[],
+  port: number | string = 1,
+  spec = {},
+): Record<string, Response> {
+  const shards = states.map((state, number) => ({
+    name: number === 0 ? "store" : `store-s${number}`,
+    state: state === "Starting" ? state : "Active",
+    available: state === "Serving",
+  }));
+  const annotations = { "kvcluster.io/given-spec": '{"env":[{"name":"A","value":"hidden"}]}' };
+  const items = shards.map(({ name, available }, number) => ({
+    metadata: { name, namespace: "shop", annotations },
+    spec: number === 0 ? spec : { shardOf: { name: "store", number } },
+    status: {
+      clusterId: `id-${number}`,
+      members: [{ name: `${name}-0` }],
+      readyReplicas: Number(available),
+      conditions: [{ type: "Available", reason: states[number] }],
+      ...(number === 0 ? { sharding: { shards } } : {}),
+    },
+  }));
+  return {
+    [`${GET} --ignore-not-found`]: { out: { items } },
+    ...Object.fromEntries(items.map((out) => [`${GET} ${out.metadata.name} `, { out }])),
+    ...responsesFor(port),
+  };
+}
+
+function forwarded(calls: readonly string[]): readonly string[] {
+  return [...new Set(calls.flatMap((call) => /pod\/(\S+)/.exec(call)?.[1] ?? []))].sort();
+}
+
+test("requests enter through a shard that serves, with the parent's Secret and CA", async (t) => {
+  const issuer = await createCa("store", validForDays(1));
+  const pair = await issueCertificate(issuer, ["*.store-s1-peers.shop.svc"], validForDays(1));
+  const server = createServer(pair, (_, response) => response.end(JSON.stringify(shardsOf({}))));
+  const port = await listenOn(server);
+  t.after(() => server.close());
+  const { plugin, calls } = fakeKubectl({
+    ...sharded(["QuorumLost", "Serving", "Starting"], port, { tls: { mode: "Operator" } }),
+    "get configmap store-ca": { out: { data: { "ca.crt": issuer.cert } } },
+    "create token app --audience=shop/store": { out: "token" },
+  });
+  for (const words of [["store"], ["store-s2"], ["cancel", "store-s1", "--service-account=app"]]) {
+    const { code, err } = await plugin(["shards", ...words]);
+    assert.equal(code, 0, err);
+  }
+  assert.deepEqual(forwarded(calls()), ["store-s1-0"]);
+  assert.ok(calls().some((call) => call.endsWith("--audience=shop/store")));
+});
+
+test("status asks every shard of the store, or only the named one", async () => {
+  for (const [name, pods] of [
+    ["store", ["store-0", "store-s1-0", "store-s2-0"]],
+    ["store-s1", ["store-s1-0"]],
+  ] as const) {
+    const states = ["Serving", "QuorumLost", "Serving", "Starting"] as const;
+    const { plugin, calls } = fakeKubectl({ ...sharded(states), ...NO_PODS });
+    await plugin(["status", name]);
+    assert.deepEqual(forwarded(calls()), pods);
+  }
+});
+
+test("a shard's name selects its members, but never limits a deletion", async () => {
+  const node = await startBackend("store-s1-0");
+  const { plugin } = fakeKubectl(sharded(["Serving", "Serving"], new URL(node.url).port));
+  await plugin(["members", "store-s1"]);
+  assert.equal(node.received.at(-1), "GET /v1/cluster?shard=1");
+  await plugin(["members", "list", "store-s1", "--shard", "0"]);
+  assert.equal(node.received.at(-1), "GET /v1/cluster?shard=0");
+  const { err } = await plugin(["delete", "store-s1", "--all"], { isTerminal: true, stdin: "n\n" });
+  assert.match(err, /every key of the KVCluster shop\/store\?/);
+});
+
+function statefulSet(annotations: object): object {
+  const spec = { replicas: 3, template: { metadata: { annotations } } };
+  return { spec, status: { updatedReplicas: 3, readyReplicas: 3 } };
+}
+
+test("a restart waits for a shard whose turn hasn't come", async () => {
+  const sets = (at: string): readonly object[] => [
+    statefulSet({ "kubectl.kubernetes.io/restartedAt": "now" }),
+    statefulSet({ "kvcluster.io/parent-restarted-at": at }),
+  ];
+  assert.deepEqual(storeRollOf(sets("old")), { pods: 6, restarted: 3, ready: 6, isDone: false });
+  const { plugin } = fakeKubectl({
+    ...sharded(["Serving", "Serving", "Starting"]),
+    "get statefulset store --output=jsonpath": { out: "KVCluster" },
+    "rollout restart statefulset/store": { out: "restarted" },
+    "get statefulsets --ignore-not-found store store-s1 --": { out: { items: sets("now") } },
+  });
+  const { out, err } = await plugin(["restart", "store"]);
+  assert.equal(out, "restarted 6 pods\n", err);
+});
+
+test("the recovery of a shard ends once it serves, or names the shard that it needs", async () => {
+  const out = {
+    metadata: { name: "recovery" },
+    spec: { cluster: "store-s1" },
+    status: { phase: "Succeeded", clusterId: "id-1" },
+  };
+  for (const [states, expected, message] of [
+    [["Serving", "Serving"], 0, /This shard's nodes stop.*whole store is compacted/s],
+    [["Serving", "Rejoining"], exitCodes.error, /shard 1 to rejoin.*describe kvcluster store /s],
+    [["QuorumLost", "Rejoining"], exitCodes.error, /is recovered.*kubectl kv recover store /s],
+  ] as const) {
+    const { plugin } = fakeKubectl({
+      ...sharded(states),
+      ...NO_PODS,
+      "get kvrestores.kvcluster.io recovery": { out },
+      "get kvrestores": { out: { items: [] } },
+      "create --filename": { out },
+    });
+    const { code, err } = await plugin(["recover", "store-s1", "--yes", "--wait=1s"]);
+    assert.equal(code, expected, err);
+    assert.match(err, message);
+  }
+});
+
+test("the recovery of a healthy shard names the broken one", () => {
+  const healthy = [{ isVoter: true, state: "intact" } as MemberReport];
+  const broken = [{ shard: 2, name: "store-s2", availability: "QuorumLost" } as Shard];
+  assert.throws(() => describeRecovery(healthy, [], broken), /kubectl kv recover store-s2 /);
+});
+
+test("a support bundle has all shards, without the copies of their specs", async () => {
+  const { plugin, calls } = fakeKubectl({
+    ...sharded(["Serving", "Serving", "Starting"]),
+    ...NO_PODS,
+    logs: { out: "ready" },
+    get: { out: { items: [] } },
+  });
+  const file = join(makeDirectory(), "bundle.tar.gz");
+  const { code, err } = await plugin(["support-bundle", "store-s1", file]);
+  assert.equal(code, 0, err);
+  const names = execFileSync("tar", ["-tzf", file]).toString();
+  for (const name of ["kvcluster.yaml", "shards/store-s2.yaml", "store-0.log", "store-s2-0.log"]) {
+    assert.ok(names.includes(`/${name}\n`), name);
+  }
+  assert.doesNotMatch(execFileSync("tar", ["-xzOf", file]).toString(), /hidden/);
+  assert.ok(calls().some((call) => /statefulsets .* in \(store,store-s1,store-s2\)/.test(call)));
+});
