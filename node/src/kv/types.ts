@@ -280,6 +280,8 @@ export type ShardStep =
       readonly ranges: readonly Interval[];
       readonly revision: number;
       readonly map: ShardMap;
+      /** No late step of a move up to this ID may apply. */
+      readonly move: number;
     }
   /** On the target: starts the copy. */
   | { readonly type: "begin"; readonly move: Move }

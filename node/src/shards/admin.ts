@@ -22,7 +22,7 @@ import { readPlan } from "./recovery.ts";
 import { describePartition } from "./routing/routed-replica.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
 import { ShardClient } from "./rpc/shard-client.ts";
-import { type Deadline, TICK_MS } from "./tasks.ts";
+import { type Deadline, sleep, TICK_MS } from "./tasks.ts";
 
 type Address = Omit<ShardEntry, "phase">;
 
@@ -33,6 +33,9 @@ export interface ShardingSpec {
   readonly balances: boolean;
   readonly retainMs: number;
 }
+
+/** A recovery waits up to this long between attempts, so that concurrent ones can finish. */
+const RECOVERY_RETRY_MS = 250;
 
 export const CANCELED_BY_ADMIN = "an administrator canceled it";
 
@@ -147,25 +150,16 @@ export class ShardAdmin {
    * @param addresses of all shards, from shard 0 on
    */
   async recover(addresses: readonly Address[], deadlineMs: number): Promise<void> {
-    const topology = this.#topology;
-    const deadline = topology.deadline(deadlineMs);
+    checkNames(addresses);
+    const { runtime } = this.#setup;
+    const deadline = this.#topology.deadline(deadlineMs);
     const connections = addresses.map((address, number) => this.#connect(address, number));
     const shards = connections.map(({ shard }) => shard);
     try {
-      const { replaced, steps, incomplete } = await readPlan(shards, deadline);
-      const alive = replaced.find((number) => topology.shards[number]?.leader != null);
-      if (alive !== undefined) throw conflict(`shard ${alive} still has a leader: stop its nodes`);
-      // Logged first: a repeated recovery can no longer tell.
-      for (const { start, end } of incomplete) {
-        const range = { start: quote(start), end: quote(end) };
-        this.#setup.log.warn(
-          range,
-          "no shard has all keys of this range: check it against a backup",
-        );
-      }
-      for (const { shard, step } of steps) {
-        const result = await shards[shard]?.step(step, deadline);
-        if (result?.type === "failed") throw conflict(`shard ${shard} has changed: try again`);
+      while (!(await this.#stepRecovery(shards, deadline))) {
+        if (deadline.leftMs < 2 * RECOVERY_RETRY_MS)
+          throw conflict("the recovery hasn't finished in time: repeat the request");
+        await sleep(runtime, runtime.random() * RECOVERY_RETRY_MS);
       }
     } finally {
       for (const { close } of connections) close();
@@ -192,6 +186,28 @@ export class ShardAdmin {
       if (goal === null && move === null) throw conflict("no move is running");
       return { goal: null, cancelReason: move === null ? "" : CANCELED_BY_ADMIN };
     });
+  }
+
+  /** Executes one plan. @returns whether nothing was left to do, and this node knows the result */
+  async #stepRecovery(shards: readonly ShardClient[], deadline: Deadline): Promise<boolean> {
+    const plan = await readPlan(shards, deadline);
+    if (plan === null) return false;
+    const former = this.#topology.shards.filter(
+      ({ number, clusterId }) => clusterId !== shards[number]?.clusterId,
+    );
+    if (plan.replaced.length === 0) return former.length === 0;
+    const alive = former.find((one) => plan.replaced.includes(one.number) && one.leader !== null);
+    if (alive !== undefined)
+      throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
+    // Logged first: a repeated recovery can no longer tell.
+    for (const { start, end } of plan.incomplete) {
+      const range = { start: quote(start), end: quote(end) };
+      this.#setup.log.warn(range, "no shard has all keys of this range: check it against a backup");
+    }
+    for (const { shard, step } of plan.steps) {
+      if ((await shards[shard]?.step(step, deadline))?.type === "failed") break;
+    }
+    return false;
   }
 
   async #checkTarget(interval: Interval, to: number): Promise<void> {
@@ -301,7 +317,7 @@ function entriesFor(map: ShardMap, spec: ShardingSpec): readonly ShardEntry[] {
 }
 
 /** Certificates, logs and `kv members` identify a node by its name alone. */
-function checkNames(shards: readonly ShardEntry[]): void {
+function checkNames(shards: readonly Address[]): void {
   const names = shards.flatMap(({ members }) => members.map(({ name }) => name));
   const repeated = names.find((name, at) => names.indexOf(name) < at);
   if (repeated !== undefined)

@@ -31,7 +31,7 @@ export interface Candidate extends Omit<ShardEntry, "phase"> {
 export interface RecoveryPlan {
   /** The numbers of the shards that get a new cluster. */
   readonly replaced: readonly number[];
-  /** In order. The last one changes the map. */
+  /** In order. Afterwards, plan again: the recovery is complete when nothing is `replaced`. */
   readonly steps: readonly { readonly shard: number; readonly step: ShardStep }[];
   /** No shard has a complete copy of these ranges. */
   readonly incomplete: readonly Interval[];
@@ -57,9 +57,12 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
   if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
   const intact = shards.filter(({ number }) => !replaced.includes(number));
-  if (intact.some(({ state }) => state.incoming && !replaced.includes(state.incoming.move.from))) {
-    throw conflict("a range is moving between two other shards: try again when it has arrived");
-  }
+  // A move between intact shards must end first, and without shard 0 nobody else can cancel it.
+  const cancels = intact.flatMap(({ state: { incoming } }) => {
+    if (incoming === null || replaced.includes(incoming.move.from)) return [];
+    return { shard: incoming.move.from, step: { type: "cancel", move: incoming.move.id } } as const;
+  });
+  if (cancels.length > 0) return { replaced, steps: cancels, incomplete: [] };
   const { states, incomplete } = restoreShards(
     shards.map(({ state }) => state),
     intact.map(({ number }) => number),
@@ -71,7 +74,8 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const resets = [...new Set([...intact, ...shards.toReversed()])].map(({ number, state }) => {
     const ranges = (states[number]?.owned ?? []).map(({ start, end }) => ({ start, end }));
     const map = number === 0 ? { ...restored, version } : restored;
-    const step = { type: "reset", expected: fingerprintOf(state), ranges, revision, map } as const;
+    const expected = fingerprintOf(state);
+    const step = { type: "reset", expected, ranges, revision, map, move: version } as const;
     return { shard: number, step };
   });
   const entries = shards.map(({ clusterId, members, phase }) => ({ clusterId, members, phase }));
@@ -91,17 +95,17 @@ function isReplacement(
   throw conflict(`cluster ${clusterId} wasn't salvaged from shard ${number} (cluster ${current})`);
 }
 
-/** Reads the states twice. If none has changed in between, they're of one moment. */
+/** Reads the states twice, to get those of one moment. @returns null if one has changed */
 export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,
-): Promise<RecoveryPlan> {
+): Promise<RecoveryPlan | null> {
   const read = async (): Promise<string> => {
     await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
     return JSON.stringify(shards.map(stateOf).map(fingerprintOf));
   };
   const first = await read();
-  if (first !== (await read())) throw conflict("a range is moving: try again");
+  if (first !== (await read())) return null;
   const candidates = shards.map((shard) => ({
     clusterId: shard.clusterId,
     members: shard.report?.members ?? shard.links.map(({ address }) => address),

@@ -169,8 +169,6 @@ scenario("a salvage needs every shard, and resolves a range that two survivors o
   rmSync(file);
   await assert.rejects(tool("salvage", home.dataDir, file), /shard 1 .* is missing/);
   assert.ok(!existsSync(file));
-  const target = ["--config", home.configFile, `--dataDir=${home.dataDir}-new`];
-  await assert.rejects(tool("restore", "--salvage", home.dataDir, ...target), /only shard 0/);
   const { pointInTime, incompleteRanges } = await tool("salvage", outdated, home.dataDir, file);
   assert.deepEqual([pointInTime, incompleteRanges], [false, []]);
   await restore(2);

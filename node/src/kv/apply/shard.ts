@@ -157,7 +157,8 @@ function forget(context: Context, { revision }: Step<"forget">): Changed {
   return { floor, ...tenuresFrom(state, floor, view.timestampMs) };
 }
 
-function reset(context: Context, { expected, ranges, revision, map }: Step<"reset">): Changed {
+function reset(context: Context, step: Step<"reset">): Changed {
+  const { expected, ranges, revision, map, move } = step;
   const { view, sink, state } = context;
   if (expected !== fingerprintOf(state)) return null;
   const floor = toRevision(advancePast(context, revision));
@@ -169,9 +170,8 @@ function reset(context: Context, { expected, ranges, revision, map }: Step<"rese
     splitAt: floor,
     shardedAt: state.shardedAt,
     adopted: state.adopted,
-    // No late step of an earlier move may apply.
-    begun: map.version,
-    decided: { move: map.version, until: null, atMs: view.timestampMs },
+    begun: move,
+    decided: { move, until: null, atMs: view.timestampMs },
   };
 }
 

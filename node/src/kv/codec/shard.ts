@@ -115,5 +115,5 @@ export const shardStepFormat: Format<ShardStep> = union({
   endGuest: { lease: big64, grantedAt: u64 },
   pause: {},
   resume: { revision: u64 },
-  reset: { expected: text, ranges: list(intervalFormat), revision: u64, map },
+  reset: { expected: text, ranges: list(intervalFormat), revision: u64, map, move: u64 },
 });

@@ -1,0 +1,59 @@
+/** Loses and recovers shards of one node each. A copy of a directory is an outdated survivor. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
+import { promisify } from "node:util";
+import type { ShardsResponse } from "@kvcluster/protocol";
+import { programOf } from "../../program.test-kit.ts";
+import type { TestNode } from "../harness/node.test-kit.ts";
+import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
+import type { ShardedStore } from "../harness/sharded-store.test-kit.ts";
+
+export function nodeOf(store: ShardedStore, shard: number): TestNode {
+  return store.nodes[shard] ?? assert.fail(`no shard ${shard}`);
+}
+
+/** The shard's next salvage misses everything after this. */
+export async function leaveSurvivor(store: ShardedStore, shard: number): Promise<void> {
+  const node = nodeOf(store, shard);
+  await node.kill();
+  cpSync(node.dataDir, `${node.dataDir}-survivor`, { recursive: true });
+  node.start();
+  await contentsOf(store);
+}
+
+/** Replaces the shard's node with a salvaged one, which has the same name and address. */
+export async function salvage(store: ShardedStore, shard: number): Promise<void> {
+  const node = nodeOf(store, shard);
+  const survivor = `${node.dataDir}-survivor`;
+  await node.destroy();
+  if (existsSync(survivor)) rmSync(node.dataDir, { recursive: true });
+  else renameSync(node.dataDir, survivor);
+  const tool = programOf("node/src/bin/snapshot-tool.ts");
+  const words = [tool, "restore", "--salvage", survivor, "--config", node.configFile];
+  await promisify(execFile)(process.execPath, words, { env: {} });
+  rmSync(survivor, { recursive: true });
+  node.start();
+  await store.shard(shard).isReady(node);
+}
+
+/** Makes one call, whose response must name the new clusters. */
+export async function recover(store: ShardedStore, via = 0): Promise<ShardsResponse> {
+  const shards = await Promise.all(store.shards.map((_, shard) => store.addressOf(shard)));
+  const status = await store.via(via).admin.recoverShards({ shards }, { timeoutMs: WAIT_MS });
+  assert.partialDeepStrictEqual(status.shards, shards);
+  return status;
+}
+
+/** Waits until every node lists all keys, and checks that they agree. */
+export async function contentsOf(store: ShardedStore): Promise<Record<string, string>> {
+  const list = async (via: number): Promise<Record<string, string>> => {
+    const entries = await Array.fromAsync(store.via(via).list({}));
+    return Object.fromEntries(entries.map((entry) => [entry.keyText(), entry.text()]));
+  };
+  const [first = {}, ...others] = await Promise.all(
+    store.shards.map((_, via) => eventually(`shard ${via} serves all keys`, () => list(via))),
+  );
+  for (const other of others) assert.deepEqual(other, first);
+  return first;
+}
