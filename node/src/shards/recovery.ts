@@ -21,7 +21,10 @@ import { highestRevision, stateOf } from "./routing/topology.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import type { Deadline } from "./tasks.ts";
 
-/** Nodes may have seen maps of a lost shard 0 that no survivor has. The new one must be newer. */
+/**
+ * Nodes may have seen maps of a lost shard 0 that no survivor has, so the version skips to the next
+ * multiple of this. Repeated and concurrent attempts must arrive at the same one.
+ */
 const VERSION_GAP = 1_000_000;
 
 export interface Candidate extends Omit<ShardEntry, "phase"> {
@@ -68,7 +71,8 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
     intact.map(({ number }) => number),
   );
   const restored = states[0]?.map ?? before;
-  const version = restored.version + (replaced.includes(0) ? VERSION_GAP : 0);
+  const gap = replaced.includes(0) ? VERSION_GAP : 1;
+  const version = Math.ceil(restored.version / gap) * gap;
   // Intact shards come first, because only their tenures can change meanwhile. A replaced shard 0
   // comes last: the others would copy its newer map.
   const resets = [...new Set([...intact, ...shards.toReversed()])].map(({ number, state }) => {
