@@ -176,6 +176,7 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "admin.shards": onlyOptions,
   "admin.cancelMove": onlyOptions,
   "admin.configureShards": [[slot("body", {}), options]],
+  "admin.recoverShards": [[slot("body", {}), options]],
   "admin.moveRange": [[slot("body", {}), options]],
   "admin.locate": [[key, options]],
   "admin.drain": [[options], [{ durationMs: slot("duration", 5), ...call }]],

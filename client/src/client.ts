@@ -17,8 +17,8 @@ import {
   callOptionsOf,
   check,
   consistencyRule,
+  flagRule,
   functionRule,
-  objectRule,
   revisionRule,
 } from "./argument-checks.ts";
 import { ClusterAdmin } from "./cluster-admin.ts";
@@ -93,7 +93,7 @@ import {
   type SetOptions,
   setChecks,
 } from "./requests.ts";
-import { type ShardOptions, toShard } from "./shard-options.ts";
+import { type ShardOptions, shardRule, toShard } from "./shard-options.ts";
 import { openSnapshot, type SnapshotOptions, type SnapshotStream } from "./snapshot-stream.ts";
 import { type Transaction, type TransactionResult, toRequest } from "./transactions.ts";
 import { type RevisionChanges, type WatchOptions, watchChanges } from "./watch.ts";
@@ -508,7 +508,7 @@ export class KVStoreClient implements AsyncDisposable {
   async cluster(
     options: ShardOptions & { readonly linearizable?: boolean } = {},
   ): Promise<ClusterStatus> {
-    check("the options", options, objectRule);
+    callOptionsOf(options, { shard: shardRule, linearizable: flagRule });
     const { linearizable, ...rest } = options;
     const query = linearizable === true ? "?linearizable=true" : "";
     return decodeCluster(await this.#read(`/v1/cluster${query}`, rest));

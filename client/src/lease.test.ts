@@ -58,6 +58,19 @@ test("a lease is renewed after a quarter of its time", async () => {
   client.abort();
 });
 
+test("a lease outlasts a grant that has taken most of its time", async () => {
+  const node = await startBackend("a");
+  node.behaviour = (...exchange) => {
+    node.behaviour = grants(2_000);
+    setTimeout(() => grants(2_000)(...exchange), 1_550);
+  };
+  const client = new KVStoreClient({ endpoints: [node.url] });
+  const lease = await client.lease({ ttlMs: 2_000 });
+  await Promise.race([node.gotRequests(3), lost(lease)]);
+  assert.equal(lease.signal.reason, undefined);
+  client.abort();
+});
+
 test("the owner learns at once that the lease has ended", async () => {
   const { node, client, lease } = await open();
   node.behaviour = reject("LEASE_NOT_FOUND", { status: 404, retryable: false });

@@ -1,4 +1,4 @@
-/** One of two shards: the real state machine, without Raft. */
+/** One of several shards: the real state machine, without Raft. */
 import assert from "node:assert/strict";
 import type {
   Command,
@@ -11,9 +11,8 @@ import { StateMachine } from "../../src/mvcc/index.ts";
 import { MemoryEngine } from "./memory-engine.ts";
 import { commandEntry, ORIGIN } from "./state.ts";
 
-const MAP: ShardMap = {
+const MAP: Omit<ShardMap, "shards"> = {
   version: 1,
-  shards: ["0", "1"].map((id) => ({ clusterId: id.repeat(32), members: [], phase: "active" })),
   prefixes: [""],
   wantedPrefixes: [""],
   balances: false,
@@ -27,8 +26,10 @@ const MAP: ShardMap = {
 export class ShardMachine {
   readonly machine: StateMachine = StateMachine.open(new MemoryEngine());
 
-  constructor(shard: number) {
-    this.step({ type: "configure", shard, map: MAP });
+  constructor(shard: number, count = 2) {
+    const ids = Array.from({ length: count }, (_, number) => String(number).repeat(32));
+    const shards = ids.map((clusterId) => ({ clusterId, members: [], phase: "active" as const }));
+    this.step({ type: "configure", shard, map: { ...MAP, shards } });
   }
 
   get state(): ShardState {

@@ -71,6 +71,14 @@ const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/cluster": admin({ method: "GET", url: "/v1/cluster" }),
   "GET /v1/shards": admin({ method: "GET", url: "/v1/shards" }),
   "PUT /v1/shards": admin(json("PUT", "/v1/shards", { prefixes: [], shards: [] })),
+  "POST /v1/shards/recover": admin(
+    json("POST", "/v1/shards/recover", {
+      shards: ["a", "b"].map((name) => ({
+        clusterId: name.repeat(32),
+        members: [{ name, peerAddress: "127.0.0.1:1" }],
+      })),
+    }),
+  ),
   "POST /v1/shards/move": admin(json("POST", "/v1/shards/move", { prefix: "a/", shard: 0 })),
   "DELETE /v1/shards/move": admin({ method: "DELETE", url: "/v1/shards/move" }),
   "GET /v1/shards/locate": admin({ method: "GET", url: "/v1/shards/locate?key=k" }),

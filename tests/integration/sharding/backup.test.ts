@@ -84,7 +84,13 @@ async function restore(shards: number): Promise<void> {
   await wipe();
   const nodes = store.nodes.slice(0, shards);
   const members = nodes.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",");
-  const flags = shards > 1 ? ["--shards", members, "--restore-time", new Date().toISOString()] : [];
+  // The operator names the shards of its spec, which may be more than the backup has.
+  const flags = [
+    "--shards",
+    `${members},spare=spare:1`,
+    "--restore-time",
+    new Date().toISOString(),
+  ];
   const results = await Promise.all(
     nodes.map(({ configFile }) => tool("restore", file, ...flags, "--config", configFile)),
   );
@@ -142,6 +148,9 @@ scenario("the restored store has new IDs and each key once, and moves ranges", a
   await wipe();
   const asOneCluster = tool("restore", file, "--config", store.nodes[0]?.configFile ?? "");
   await assert.rejects(asOneCluster, /has 2 shards, and can't be restored into one cluster/);
+  const [{ name, peerAddress, configFile } = assert.fail()] = store.nodes;
+  const tooFew = ["--shards", `${name}=${peerAddress}`, "--restore-time", new Date().toISOString()];
+  await assert.rejects(tool("restore", file, ...tooFew, "--config", configFile), /names 1/);
   await restore(2);
   assert.equal(new Set([...old, ...(await ids())]).size, 4);
   for (const shard of [1, 0, 1]) {

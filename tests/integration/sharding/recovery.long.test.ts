@@ -1,5 +1,6 @@
 /** Recovery of single shards. Each test continues where the last one ended. */
 import assert from "node:assert/strict";
+import { renameSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { scanBackup } from "../../../node/src/storage/index.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
@@ -45,7 +46,7 @@ async function whileWriting(shard: number, task: () => Promise<unknown>): Promis
   await Promise.all([write(), task().finally(() => (isRunning = false))]);
 }
 
-/** Opens a watch that has caught up. `end` is the code of its error, or else its next key. */
+/** Opens a watch that has caught up. `end` is the code of its error. */
 async function watch(prefix: string, via: number): Promise<{ end: Promise<unknown> }> {
   const revision = await put(`${prefix || "1/"}key`, "first");
   const events = store
@@ -147,6 +148,34 @@ for (const [role, lost] of Object.entries({ source: 1, target: 2, coordinator: 0
     await store.move("large/", 2);
   });
 }
+
+scenario("a salvaged shard gets more members before it's recovered", async () => {
+  const home = store.shard(0);
+  await salvage(store, 0);
+  const added = await home.addProcess();
+  await home.admit(added);
+  await home.isComplete();
+  await assert.rejects(home.at(added).put("0/key", "early"), { code: "SHARD_UNAVAILABLE" });
+  await recover(store);
+  await eventually("the new member serves", () => home.at(added).get("0/key"));
+});
+
+scenario("a shard isn't replaced while it has a leader", async () => {
+  const old = nodeOf(store, 1);
+  await leaveSurvivor(store, 1);
+  const next = await store.shard(1).addProcess();
+  renameSync(`${old.dataDir}-survivor`, `${next.dataDir}-survivor`);
+  store.shard(1).nodes.reverse();
+  await salvage(store, 1);
+  await assert.rejects(recover(store), /shard 1 still has a leader/);
+  await old.kill();
+  await eventually("it's recovered", () => recover(store));
+  await put("1/key", "replaced");
+  old.start();
+  const former = store.shard(1).at(old);
+  await eventually("it's detached", async () => (await former.readiness()).detached === true);
+  assert.equal((await former.get("1/key"))?.text(), "replaced");
+});
 
 scenario("the recovered store restarts, and its backup has each key once", async () => {
   for (const node of store.nodes) await node.kill();

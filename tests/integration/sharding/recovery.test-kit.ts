@@ -10,7 +10,7 @@ import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
 import type { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 
 export function nodeOf(store: ShardedStore, shard: number): TestNode {
-  return store.nodes[shard] ?? assert.fail(`no shard ${shard}`);
+  return store.shard(shard).nodes[0] ?? assert.fail(`no shard ${shard}`);
 }
 
 /** The shard's next salvage misses everything after this. */
@@ -27,7 +27,7 @@ export async function salvage(store: ShardedStore, shard: number): Promise<void>
   const node = nodeOf(store, shard);
   const survivor = `${node.dataDir}-survivor`;
   await node.destroy();
-  if (existsSync(survivor)) rmSync(node.dataDir, { recursive: true });
+  if (existsSync(survivor)) rmSync(node.dataDir, { recursive: true, force: true });
   else renameSync(node.dataDir, survivor);
   const tool = programOf("node/src/bin/snapshot-tool.ts");
   const words = [tool, "restore", "--salvage", survivor, "--config", node.configFile];

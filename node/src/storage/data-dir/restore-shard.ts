@@ -39,7 +39,10 @@ export function chooseShard(
   const state = shards?.states[shard];
   if (state === undefined || count > firstMembers.length) {
     const found = shards === null ? "isn't sharded" : `has ${count} shards`;
-    throw new BackupError(`the backup ${found}, but --shards names ${firstMembers.length}`);
+    const wanted = state
+      ? `--shards names ${firstMembers.length}`
+      : `this node is in shard ${shard}`;
+    throw new BackupError(`the backup ${found}, but ${wanted}`);
   }
   const restore = createHash("sha256").update(
     JSON.stringify([fields, firstMembers, timeMs, revision]),
