@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart cda0a3ed83b394c4eecae70c3622b4c4
+# chart e36338e04973b6da3b6f28e68e5f9db6
 ---
 apiVersion: v1
 kind: Namespace
@@ -2052,6 +2052,10 @@ spec:
                       description: Latest version of the store's shard map that the operator has seen.
                       minimum: 0
                       format: int64
+                    mapClusterId:
+                      type: string
+                      description: Cluster ID of shard 0 in that map.
+                      maxLength: 253
                     shards:
                       type: array
                       description: All shards.
@@ -2915,6 +2919,8 @@ spec:
   matchConditions:
     - name: namespace-stays
       expression: request.userInfo.username != "system:serviceaccount:kube-system:namespace-controller"
+    - name: not-a-shard
+      expression: "!has(oldObject.spec.shardOf)"
   validations:
     - expression: oldObject.spec.storage.retention.whenDeleted != "Retain" || !has(oldObject.status) || !has(oldObject.status.whenDeleted) || oldObject.status.whenDeleted == "Retain"
       message: "spec.storage.retention.whenDeleted is Retain, but the operator hasn't applied it yet, and the data would be deleted: try again in a few seconds"

@@ -1786,6 +1786,10 @@ spec:
                       description: Latest version of the store's shard map that the operator has seen.
                       minimum: 0
                       format: int64
+                    mapClusterId:
+                      type: string
+                      description: Cluster ID of shard 0 in that map.
+                      maxLength: 253
                     shards:
                       type: array
                       description: All shards.

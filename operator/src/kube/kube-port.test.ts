@@ -82,6 +82,25 @@ test("what others added is patched away before the intent is applied", async (t)
   await done;
 });
 
+test("a shard is created, or its whole spec is replaced if it is the one seen", async (t) => {
+  const bench = await start(t);
+  const metadata = { ...KEY, annotations: { ours: "new" } };
+  const object = { ...Object(wireCluster()), metadata, spec: { replicas: 3 } };
+  const action = { type: "writeShard", object, uid: null } as const;
+  assert.equal((await requestOf(bench, action, wireCluster())).method, "POST");
+  const edited = Object(wireCluster("7", { paused: true }));
+  edited.metadata.annotations = { ours: "old", theirs: "kept" };
+  const done = bench.port.execute(cluster, { ...action, uid: CLUSTER_UID });
+  (await bench.server.next()).reply(200, edited);
+  const put = await bench.server.next();
+  put.reply(200, edited);
+  await done;
+  const { spec, metadata: sent } = Object(put.json());
+  assert.deepEqual([put.method, sent.resourceVersion, spec], ["PUT", "7", { replicas: 3 }]);
+  assert.deepEqual(sent.annotations, { ours: "new", theirs: "kept" });
+  await assert.rejects(requestOf(bench, { ...action, uid: "other" }, edited), { code: "conflict" });
+});
+
 test("every deletion names the uid that was seen", async (t) => {
   const bench = await start(t);
   const pdb = {

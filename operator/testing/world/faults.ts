@@ -2,7 +2,7 @@
 
 import type { BadImage, SimPod } from "./kubernetes.ts";
 import { canLoseData } from "./rules.ts";
-import { STATEFUL_SET, type World } from "./world.ts";
+import type { World } from "./world.ts";
 
 type Fault = (world: World) => void;
 
@@ -109,7 +109,8 @@ export function deleteClaims(world: World): void {
 }
 
 function setClock(world: World): void {
-  world.clockErrorMs = world.random.pick([0, 3_600_000, -3_600_000]);
+  const errorMs = world.random.pick([0, 3_600_000, -3_600_000]);
+  for (const shard of world.shards) shard.clockErrorMs = errorMs;
 }
 
 /** It is restarted, and its successor comes late. */
@@ -134,8 +135,9 @@ function killNode(world: World): void {
   const { kubernetes, random, log } = world;
   const name = random.pick([...kubernetes.nodes.keys()]);
   log.push(`  ${name}`);
-  const pods = kubernetes.pods.filter(({ nodeName }) => nodeName === name);
-  if (pods.some((pod) => !isFree(world, pod))) return;
+  const isNeeded = (shard: World): boolean =>
+    shard.kubernetes.pods.some((pod) => pod.nodeName === name && !isFree(shard, pod));
+  if (world.shards.some(isNeeded)) return;
   if (kubernetes.nodes.get(name) === null) kubernetes.nodes.set(name, kubernetes.now);
 }
 
@@ -170,7 +172,7 @@ function scaleStatefulSet({ kubernetes, random }: World): void {
 }
 
 function orphan(world: World): void {
-  world.deleteChild(STATEFUL_SET);
+  world.deleteChild(world.statefulSetKey);
 }
 
 function changeWrites(world: World): void {

@@ -83,7 +83,6 @@ export function isBad(pod: SimPod, what: BadImage): boolean {
   return pod.image.startsWith(what) || pod.defect === what;
 }
 
-const NAME = "demo";
 const GRACE_MS = 30_000;
 /** A node that is down is noticed, then its pods are evicted. */
 const NOTICED_AFTER_MS = 20_000;
@@ -99,7 +98,9 @@ export class SimKubernetes {
   /** Of the last StatefulSet's claim template. */
   volumeGeneration = 1;
   /** Kubernetes node → when it went down; null: it is up. */
-  readonly nodes: Map<string, number | null> = new Map();
+  readonly nodes: Map<string, number | null>;
+  /** Of the StatefulSet. */
+  readonly name: string;
   /** Pods from this ordinal on find no Kubernetes node. */
   unschedulableFrom = 100;
   /** False: new claims stay unbound. */
@@ -115,7 +116,9 @@ export class SimKubernetes {
   readonly #random: Random;
   #uids = 0;
 
-  constructor(random: Random) {
+  constructor(random: Random, name: string, nodes: Map<string, number | null> = new Map()) {
+    this.name = name;
+    this.nodes = nodes;
     this.#random = random;
     for (let i = 0; i < 6; i++) this.nodes.set(`node-${i}`, null);
   }
@@ -150,6 +153,7 @@ export class SimKubernetes {
     this.now += ms;
     this.#control();
     for (const pod of [...this.pods]) this.#runPod(pod, isReady);
+    this.inactiveClaims = this.inactiveClaims.filter(({ isDeleting }) => !isDeleting);
     // Only pods that are on a Kubernetes node protect a claim that is being deleted.
     this.claims = this.claims.filter(
       ({ isDeleting, ordinal }) => !isDeleting || (this.podAt(ordinal)?.nodeName ?? null) !== null,
@@ -214,7 +218,7 @@ export class SimKubernetes {
 
   #newClaim(ordinal: number, requested: string, generation = this.volumeGeneration): SimClaim {
     return {
-      name: claimName(NAME, ordinal, generation),
+      name: claimName(this.name, ordinal, generation),
       generation,
       ordinal,
       uid: this.newUid(),
@@ -232,7 +236,7 @@ export class SimKubernetes {
 
   #createPod(ordinal: number, { image, revision }: SimStatefulSet): void {
     this.pods.push({
-      name: `${NAME}-${ordinal}`,
+      name: `${this.name}-${ordinal}`,
       ordinal,
       uid: this.newUid(),
       revision,
@@ -376,7 +380,7 @@ export class SimKubernetes {
     return [...this.#rejectedSince]
       .filter(([ordinal]) => ordinal < (this.statefulSet?.replicas ?? 0))
       .map(([ordinal, since]) => {
-        const name = `${NAME}-${ordinal}`;
+        const name = `${this.name}-${ordinal}`;
         const why = `pods "${name}" is forbidden: exceeded quota: pods, requested: pods=1`;
         return { name, why: this.areEventsDropped ? null : why, since };
       });

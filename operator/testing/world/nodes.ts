@@ -19,6 +19,8 @@ const DRAIN_MS = 30_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
+export type ShardsReport = Pick<Extract<NodeView, { type: "responded" }>, "shards" | "isDetached">;
+
 /** The parts of `World` that the nodes use. */
 interface World {
   readonly cluster: KVCluster;
@@ -28,6 +30,8 @@ interface World {
   readonly now: number;
   readonly clockErrorMs: number;
   restartsByUs: number;
+  /** What a node adds to its response in a sharded store. */
+  reportShards(pod: SimPod): ShardsReport;
 }
 
 export class SimNodes {
@@ -82,7 +86,9 @@ export class SimNodes {
     const isReady = !isBeingDeleted && this.isServing(pod);
     const alarms =
       disk.alarm == null ? {} : { alarms: [{ code: disk.alarm, message: disk.alarm }] };
-    return { ...base, ...alarms, phase: isBeingDeleted ? "draining" : "serving", isReady, status };
+    const phase = isBeingDeleted ? "draining" : "serving";
+    const shards = isReady ? this.#world.reportShards(pod) : {};
+    return { ...base, ...alarms, ...shards, phase, isReady, status };
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Failures that Raft doesn't notice, and clients that do: they write through the Service. */
 import { at, listOf, recordOf } from "../../src/kube/client/decode-json.ts";
 import { childLabels, type KubeObject } from "../../src/model/index.ts";
+import { STORE_LABEL } from "../../src/model/names.ts";
 import { type BadImage, isBad, type SimPod } from "./kubernetes.ts";
 import type { World } from "./world.ts";
 
@@ -20,15 +21,15 @@ export const defects: readonly BadImage[] = ["sidecar", "gated", "keyless", "iso
  * @returns for each kind of failure, a pattern that a message about its cause has to match
  */
 export function failedWrites(world: World): readonly RegExp[] {
-  const service = world.children.get(SERVICE);
+  const service = (world.parent ?? world).children.get(SERVICE);
   if (service === undefined || !routesToPods(service)) return [/Service demo\b/];
   const endpoints = world.kubernetes.pods.filter(({ isInService }) => isInService);
-  if (endpoints.length === 0) return [/demo-\d|every node is blank/];
+  if (endpoints.length === 0) return [new RegExp(`${world.name}-\\d|every node is blank`)];
   return endpoints.flatMap((pod) => failedWriteThrough(world, pod) ?? []);
 }
 
 function routesToPods(service: KubeObject): boolean {
-  const labels = childLabels("demo");
+  const labels: Record<string, string> = { ...childLabels("demo"), [STORE_LABEL]: "demo" };
   const selector = Object.entries(recordOf(at(service, "spec", "selector")) ?? {});
   const hasPort = listOf(at(service, "spec", "ports")).some(
     (port) => at(port, "port") === 5000 && at(port, "targetPort") === "http",

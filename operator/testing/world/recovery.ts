@@ -61,7 +61,7 @@ export class SimRecovery {
     const clusterId = cluster.status?.clusterId ?? "";
     this.#save({
       metadata: { ...cluster.metadata, name, uid: kubernetes.newUid(), generation: 1 },
-      spec: { cluster: "demo", salvage: { clusterId, skipMembers: [], ...salvage } },
+      spec: { cluster: kubernetes.name, salvage: { clusterId, skipMembers: [], ...salvage } },
     });
   }
 
@@ -168,7 +168,7 @@ export class SimRecovery {
     if (running.length === 0) throw new Violation("a recovery commits without a KVRestore");
     const skipped = running.flatMap(({ spec }) => spec.salvage.skipMembers);
     const better = kubernetes.claims
-      .filter(({ ordinal }) => !skipped.includes(`demo-${ordinal}`))
+      .filter(({ ordinal }) => !skipped.includes(`${kubernetes.name}-${ordinal}`))
       .filter((claim) => claim.disk?.clusterId === store.clusterId && !claim.disk.isCorrupt)
       .find((claim) => (claim.disk?.matchIndex ?? 0) > disk.matchIndex);
     if (better !== undefined) throw new Violation(`the recovery loses entries of ${better.name}`);

@@ -50,7 +50,7 @@ export class SimRestore {
     const { kubernetes, store } = this.#world;
     const claim = kubernetes.claimAt(0);
     if (claim === undefined) return { type: "failed", why: "it has no volume" };
-    claim.disk ??= store.bootstrap("demo-0");
+    claim.disk ??= store.bootstrap(`${kubernetes.name}-0`);
     return { type: "restored", clusterId: claim.disk.clusterId, keys: 1, revision: 1 };
   }
 }

@@ -73,7 +73,9 @@ export function checkReplacement(scene: Scene, member: SimMember, replicas: numb
 /** Whether the spec names a storage class that the member's claim neither has nor asked for. */
 export function isToMove({ kubernetes }: Scene, member: SimMember, spec: KVClusterSpec): boolean {
   const wanted = spec.storage.storageClassName;
-  const claim = kubernetes.claims.find(({ ordinal }) => member.name === `demo-${ordinal}`);
+  const claim = kubernetes.claims.find(
+    ({ ordinal }) => member.name === `${kubernetes.name}-${ordinal}`,
+  );
   if (wanted === undefined || claim === undefined) return false;
   return !Object.values(claim.storageClass ?? {}).includes(wanted);
 }
@@ -87,7 +89,7 @@ export function checkMove(scene: Scene, member: SimMember, spec: KVClusterSpec):
   if (rest.length < spec.replicas) {
     throw new Violation(`${member.name} moves, and only ${rest.length} others have the data`);
   }
-  const isExtra = member.name === `demo-${spec.replicas}`;
+  const isExtra = member.name === `${scene.kubernetes.name}-${spec.replicas}`;
   if (isExtra || rest.some((one) => !isToMove(scene, one, spec))) return;
   throw new Violation(`${member.name} moves to a storage class that no voter has`);
 }

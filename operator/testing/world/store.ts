@@ -47,10 +47,22 @@ export class SimStore {
   /** Voters that it had before members were replaced. */
   #size = 0;
   readonly #caughtUpTicks = new Map<number, number>();
+  readonly #name: string;
+  readonly #idPrefix: string;
+
+  constructor(name: string, idPrefix = "") {
+    this.#name = name;
+    this.#idPrefix = idPrefix;
+  }
+
+  /** The ID that the next bootstrap or restore gives it. */
+  get nextId(): string {
+    return this.#idPrefix.padEnd(31, "c") + (this.bootstraps + 1);
+  }
 
   bootstrap(pod: string): Disk {
+    this.clusterId = this.nextId;
     this.bootstraps += 1;
-    this.clusterId = "c".repeat(31) + this.bootstraps;
     this.commitIndex += 1;
     this.members = [{ id: this.commitIndex, name: pod, role: "voter" }];
     this.leader = this.commitIndex;
@@ -67,8 +79,14 @@ export class SimStore {
   /** A new cluster of one member with the log of `source`. It isn't the store yet. */
   salvage(source: Disk, suffix: string): Disk {
     const nodeId = this.commitIndex + 1;
-    const members = [{ id: nodeId, name: "demo-0", role: "voter" } as const];
-    return { ...source, clusterId: `salvaged-${suffix}`, nodeId, members, isRemoved: false };
+    const members = [{ id: nodeId, name: `${this.#name}-0`, role: "voter" } as const];
+    return {
+      ...source,
+      clusterId: `salvaged-${this.#idPrefix}${suffix}`,
+      nodeId,
+      members,
+      isRemoved: false,
+    };
   }
 
   /** Makes a salvaged cluster the store. */
@@ -207,8 +225,8 @@ export class SimStore {
       members: members.map((member) => ({
         ...member,
         incarnation: member.id.toString(16).padStart(32, "0"),
-        peerAddress: `${member.name}.demo-peers.test.svc:5100`,
-        clientAddress: `http://${member.name}.demo-peers.test.svc:5000`,
+        peerAddress: `${member.name}.${this.#name}-peers.test.svc:5100`,
+        clientAddress: `http://${member.name}.${this.#name}-peers.test.svc:5000`,
         ...(isLeader ? this.#progressOf(member.id, live) : {}),
       })),
     };

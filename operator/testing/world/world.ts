@@ -2,7 +2,7 @@
  * A simulated world: the API server with one KVCluster and its objects, the controllers and
  * kubelets behind it (`kubernetes.ts`), and the store's nodes (`nodes.ts`). Tests of
  * the planner and of the whole operator share it. Time passes only in `tick`, and `execute` checks
- * the rules.
+ * the rules. A sharded store has one for each shard (`sharded-world.ts`).
  */
 import { createHash } from "node:crypto";
 import { at, listOf, textOf } from "../../src/kube/client/decode-json.ts";
@@ -17,13 +17,13 @@ import type {
   KVClusterStatus,
   ObservedSecret,
 } from "../../src/model/index.ts";
-import { generationOfTemplate, RESTART_ANNOTATION } from "../../src/model/names.ts";
+import { generationOfTemplate, RESTART_ANNOTATION, SHARD_LABEL } from "../../src/model/names.ts";
 import type { KubeView } from "../../src/reconcile/index.ts";
 import { makeCluster } from "../model/plan.ts";
 import { SimCertificates } from "./certificates.ts";
 import { SimKubeError } from "./error.ts";
-import { SimKubernetes } from "./kubernetes.ts";
-import { SimNodes } from "./nodes.ts";
+import { SimKubernetes, type SimPod } from "./kubernetes.ts";
+import { type ShardsReport, SimNodes } from "./nodes.ts";
 import { createRandom, type Random } from "./random.ts";
 import { SimRecovery } from "./recovery.ts";
 import { SimRestore } from "./restore.ts";
@@ -50,21 +50,39 @@ function sizeOf(claim: unknown): string {
   return String(at(claim, "spec", "resources", "requests", "storage") ?? "1Gi");
 }
 
+/** What connects the worlds of a sharded store. */
+export interface Sharding {
+  readonly shards: readonly World[];
+  tick(): void;
+  /** What a shard's KVCluster sees of the others. */
+  relativesOf(shard: World): Pick<KubeView, "children" | "shards" | "parent">;
+  isDetached(shard: World): boolean;
+  report(shard: World, pod: SimPod): ShardsReport;
+  /** @returns false if the action concerns only that shard */
+  execute(shard: World, action: Action): boolean;
+}
+
 export class World {
+  readonly name: string;
+  /** Of a further shard. It shares the parent's machines, Secrets and log. */
+  readonly parent: World | null;
+  sharding: Sharding | null = null;
+  /** Revisions of the pod template whose nodes have the setting `sharding.shard`. */
+  readonly shardedRevisions: Set<string> = new Set();
   readonly random: Random;
   readonly kubernetes: SimKubernetes;
-  readonly store: SimStore = new SimStore();
+  store: SimStore;
   readonly nodes: SimNodes = new SimNodes(this);
   readonly recovery: SimRecovery = new SimRecovery(this);
-  readonly certificates: SimCertificates = new SimCertificates();
+  readonly certificates: SimCertificates;
   /** Objects that the operator applied, by `KIND/NAME`. */
   readonly children: Map<string, KubeObject> = new Map();
-  readonly secrets: Map<string, ObservedSecret> = new Map();
+  readonly secrets: Map<string, ObservedSecret>;
   /** Secrets and claims of others that have the name of one of ours, as `KIND/NAME`. */
   readonly unmanaged: Set<string> = new Set();
-  readonly log: string[] = [];
+  readonly log: string[];
   /** Every rule that was broken, even if the operator caught the error. */
-  readonly violations: Violation[] = [];
+  readonly violations: Violation[];
   /** Entries that clients write per tick. */
   writes = 5;
   restartsByUs = 0;
@@ -89,9 +107,29 @@ export class World {
   #clustersCreated = 0;
   #resourceVersion = 0;
 
-  constructor(seed: number) {
-    this.random = createRandom(seed);
-    this.kubernetes = new SimKubernetes(this.random);
+  constructor(seed: number, name = "demo", parent: World | null = null) {
+    this.name = name;
+    this.parent = parent;
+    this.random = parent?.random ?? createRandom(seed);
+    this.kubernetes = new SimKubernetes(this.random, name, parent?.kubernetes.nodes);
+    this.store = new SimStore(name, parent === null ? "" : name);
+    this.certificates = parent?.certificates ?? new SimCertificates();
+    this.secrets = parent?.secrets ?? new Map();
+    this.log = parent?.log ?? [];
+    this.violations = parent?.violations ?? [];
+  }
+
+  /** The worlds of the whole store, including this one. */
+  get shards(): readonly World[] {
+    return this.sharding?.shards ?? [this];
+  }
+
+  get statefulSetKey(): string {
+    return `StatefulSet/${this.name}`;
+  }
+
+  reportShards(pod: SimPod): ShardsReport {
+    return this.sharding?.report(this, pod) ?? {};
   }
 
   get now(): number {
@@ -99,7 +137,13 @@ export class World {
   }
 
   tick(ms = 5_000): void {
-    this.kubernetes.tick(ms, (pod) => this.nodes.isServing(pod));
+    for (const shard of this.shards) shard.#tick(ms);
+    this.sharding?.tick();
+  }
+
+  #tick(ms: number): void {
+    const isAttached = this.sharding?.isDetached(this) !== true;
+    this.kubernetes.tick(ms, (pod) => isAttached && this.nodes.isServing(pod));
     this.store.tick(this.kubernetes.live(), this.writes);
     this.#restore.tick();
     this.recovery.tick();
@@ -123,28 +167,28 @@ export class World {
     return this.#cluster;
   }
 
-  create(spec: Partial<KVClusterSpec> = {}): void {
+  create(spec: Partial<KVClusterSpec> = {}, given: object = {}): void {
     this.#clustersCreated += 1;
     const cluster = makeCluster(spec);
-    const metadata = { ...cluster.metadata, uid: `uid-demo-${this.#clustersCreated}` };
-    this.#save({ ...cluster, metadata });
+    const uid = `uid-${this.name}-${this.#clustersCreated}`;
+    this.#save({ ...cluster, metadata: { ...cluster.metadata, ...given, uid } });
   }
 
   editSpec(changes: Partial<KVClusterSpec>): void {
     this.log.push(`user edits spec: ${JSON.stringify(changes)}`);
-    this.#replaceSpec({ ...this.cluster.spec, ...changes });
+    this.replaceSpec({ ...this.cluster.spec, ...changes });
   }
 
   /** The user deletes the line `image: …`. */
   dropImage(): void {
     const { image: _, ...spec } = this.cluster.spec;
-    this.#replaceSpec(spec);
+    this.replaceSpec(spec);
   }
 
-  #replaceSpec(spec: KVClusterSpec): void {
+  replaceSpec(spec: KVClusterSpec, given: object = {}): void {
     const { metadata } = this.cluster;
     const generation = metadata.generation + 1;
-    this.#save({ ...this.cluster, metadata: { ...metadata, generation }, spec });
+    this.#save({ ...this.cluster, metadata: { ...metadata, ...given, generation }, spec });
   }
 
   /**
@@ -156,10 +200,20 @@ export class World {
     if (spec.storage.retention.whenDeleted === "Retain" && status?.whenDeleted === "Delete") {
       throw new SimKubeError("invalid", "the operator hasn't applied whenDeleted yet");
     }
+    for (const shard of this.shards) shard.#deleteOwned();
+  }
+
+  /** Deletes only the KVCluster. That of a further shard owns nothing. */
+  deleteResource(): void {
+    this.#cluster = null;
+  }
+
+  #deleteOwned(): void {
     const { kubernetes } = this;
     this.#cluster = null;
     for (const [key, { metadata }] of this.children) {
-      if (key === STATEFUL_SET || metadata.ownerReferences !== undefined) this.deleteChild(key);
+      if (key === this.statefulSetKey || metadata.ownerReferences !== undefined)
+        this.deleteChild(key);
     }
     this.certificates.deleteOwned();
     for (const pod of kubernetes.pods) kubernetes.deletePod(pod);
@@ -173,6 +227,10 @@ export class World {
   /** `kubectl delete --cascade=orphan`: everything stays, and loses its owner. */
   orphan(): void {
     this.#cluster = null;
+    for (const shard of this.shards) shard.#disown();
+  }
+
+  #disown(): void {
     for (const [key, child] of this.children) {
       const { ownerReferences: _, ...metadata } = child.metadata;
       this.children.set(key, { ...child, metadata });
@@ -185,7 +243,7 @@ export class World {
 
   /** `kubectl rollout restart statefulset/demo` */
   restartPods(): void {
-    const set = structuredClone(this.children.get(STATEFUL_SET));
+    const set = structuredClone(this.children.get(this.statefulSetKey));
     if (set === undefined) return;
     const annotations = Object(at(set, "spec", "template", "metadata", "annotations"));
     annotations[RESTART_ANNOTATION] = new Date(this.now).toISOString();
@@ -195,7 +253,7 @@ export class World {
   /** Deletes the child `KIND/NAME`. The pods of a StatefulSet are orphaned. */
   deleteChild(key: string): void {
     this.children.delete(key);
-    if (key === STATEFUL_SET) this.kubernetes.statefulSet = null;
+    if (key === this.statefulSetKey) this.kubernetes.statefulSet = null;
   }
 
   /** @returns false if `seen` isn't the latest version */
@@ -245,6 +303,7 @@ export class World {
       ...(this.#cluster?.spec.tls.mode === "Operator"
         ? { certificates: this.certificates.observe() }
         : {}),
+      ...this.sharding?.relativesOf(this),
     };
   }
 
@@ -254,7 +313,7 @@ export class World {
 
   /** Records the current state for `observeLate`. */
   remember(): void {
-    if (this.#cluster === null) return;
+    if (this.#cluster === null || this.sharding !== null) return;
     this.#history.push(this.observe());
     if (this.#history.length > LATE_VIEWS_MAX) this.#history.shift();
   }
@@ -269,7 +328,7 @@ export class World {
     const logged = "object" in action ? { ...action, object: keyOf(action.object) } : action;
     this.log.push(`operator: ${JSON.stringify(logged)}`);
     try {
-      this.#dispatch(action);
+      if (this.sharding?.execute(this, action) !== true) this.#dispatch(action);
     } catch (error) {
       if (error instanceof Violation) this.violations.push(error);
       throw error;
@@ -358,6 +417,7 @@ export class World {
     const template = at(object, "spec", "template");
     const image = String(at(listOf(at(template, "spec", "containers"))[0], "image"));
     const revision = createHash("sha256").update(canonicalJson(template)).digest("hex");
+    if (at(template, "metadata", "labels", SHARD_LABEL)) this.shardedRevisions.add(revision);
     const claimSize = sizeOf(listOf(at(object, "spec", "volumeClaimTemplates"))[0]);
     const { kubernetes } = this;
     const set = kubernetes.statefulSet ?? {
@@ -394,7 +454,7 @@ export class World {
     if (replicas > (current ?? members.length) && this.unmanaged.size > 0) {
       throw new Violation(`a pod starts with ${[...this.unmanaged]} of somebody else`);
     }
-    const ordinals = members.map(({ name }) => Number(name.slice("demo-".length)));
+    const ordinals = members.map(({ name }) => Number(name.slice(this.name.length + 1)));
     const needed = Math.max(-1, ...ordinals) + 1;
     if (replicas < Math.min(needed, current ?? needed) && this.cluster.spec.replicas !== 0) {
       throw new Violation(`the StatefulSet gets ${replicas} replicas, ${needed} hold members`);
@@ -404,7 +464,7 @@ export class World {
   #orphanStatefulSet(uid: string): void {
     this.#validateTemplate();
     if (this.replacementError !== null) throw new SimKubeError("forbidden", this.replacementError);
-    if (this.kubernetes.statefulSet?.uid === uid) this.deleteChild(STATEFUL_SET);
+    if (this.kubernetes.statefulSet?.uid === uid) this.deleteChild(this.statefulSetKey);
   }
 
   #createSecret({ name, contents, isOwned }: ActionOf<"createSecret">): void {
@@ -443,7 +503,11 @@ export class World {
     const pod = kubernetes.pods.find((one) => one.name === name);
     if (pod === undefined) return;
     if (uid !== undefined && pod.uid !== uid) throw new SimKubeError("conflict", "another pod");
-    const allowed = at(this.children.get("PodDisruptionBudget/demo"), "spec", "maxUnavailable");
+    const allowed = at(
+      this.children.get(`PodDisruptionBudget/${this.name}`),
+      "spec",
+      "maxUnavailable",
+    );
     const ready = kubernetes.pods.filter((one) => one.isReady && one.deletingUntil === null);
     const unavailable = (kubernetes.statefulSet?.replicas ?? 0) - ready.length;
     if (typeof allowed === "number" && unavailable >= allowed) {

@@ -5,8 +5,9 @@
  */
 import { MutationMemory } from "../../../operator/src/kube/cache/mutation-memory.ts";
 import type { KVCluster, OperatorDefaults } from "../../../operator/src/model/index.ts";
-import { childKey, plan } from "../../../operator/src/model/index.ts";
+import { childKey, hasSharding, plan } from "../../../operator/src/model/index.ts";
 import {
+  type ClusterKey,
   type KubePort,
   type KubeView,
   type MembersPort,
@@ -27,6 +28,12 @@ export interface Kill {
   /** Number of the write, from 0. */
   readonly write: number;
   readonly moment: Moment;
+}
+
+export function randomKill(random: Random): Kill | null {
+  return random.chance(0.15)
+    ? { write: random.below(4), moment: random.pick(["before", "middle", "after"] as const) }
+    : null;
 }
 
 export interface ProcessOptions {
@@ -50,8 +57,6 @@ const defaults: OperatorDefaults = {
   operatorLabels: { "app.kubernetes.io/name": "kvcluster-operator" },
   runbookBaseUrl: "",
 };
-
-const key = { namespace: "test", name: "demo" };
 
 /** A killed process never hears of anything again. */
 function never(): Promise<never> {
@@ -87,7 +92,11 @@ export class OperatorProcess {
       operatorClass: this.#options.operatorClass ?? "kvcluster-system/kvcluster-operator",
       defaults,
     };
-    return await Promise.race([this.#killed.promise, reconcile(parts, key)]);
+    return await Promise.race([this.#killed.promise, reconcile(parts, this.#key)]);
+  }
+
+  get #key(): ClusterKey {
+    return { namespace: "test", name: this.#world.name };
   }
 
   #snapshot(): Snapshot {
@@ -140,7 +149,11 @@ export class OperatorProcess {
     return {
       cluster: async (_key, mode = "cached") =>
         mode === "fresh" ? world.findCluster() : this.#cached("clusters").cluster,
-      observe: async (cluster, mode = "cached") => ({ cluster, ...this.#observe(mode) }),
+      observe: async (cluster, mode = "cached") => ({
+        cluster,
+        ...this.#observe(mode),
+        ...this.#observeRelatives(cluster, mode),
+      }),
       adminSecret: async () => (world.secrets.has("demo-auth") ? new Uint8Array(32) : null),
       recordEvent: async () => {},
       execute: (cluster, action) =>
@@ -161,8 +174,28 @@ export class OperatorProcess {
     };
   }
 
+  /** As in kube/observe/shards.ts, a fresh read covers only the KVClusters. */
+  #observeRelatives(cluster: KVCluster, mode: ReadMode): Pick<KubeView, "shards" | "parent"> {
+    const { sharding } = this.#world;
+    if (sharding === null) return {};
+    const { parent, shards = [] } =
+      mode === "fresh" ? sharding.relativesOf(this.#world) : this.#cached("clusters").view;
+    if (!hasSharding(cluster)) return parent === undefined ? { shards: [] } : { parent };
+    const [children, pods, claims] = ["children", "pods", "claims"].map(
+      (kind) => this.#cached(kind).view.shards,
+    );
+    return {
+      shards: shards.map((shard, at) => ({
+        ...shard,
+        children: children?.[at]?.children ?? [],
+        pods: pods?.[at]?.pods ?? [],
+        claims: claims?.[at]?.claims ?? [],
+      })),
+    };
+  }
+
   #observe(mode: ReadMode): Omit<KubeView, "cluster"> {
-    const mutations = this.#mutations.of(key);
+    const mutations = this.#mutations.of(this.#key);
     if (mode === "fresh") return { ...this.#world.view(), mutations };
     const { secrets, unmanaged, configMaps, issuer, capabilities, certificates } =
       this.#world.view();

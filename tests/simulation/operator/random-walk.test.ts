@@ -11,7 +11,7 @@ import { accidents, repairMachines, strike } from "../../../operator/testing/wor
 import { createRandom, type Random } from "../../../operator/testing/world/random.ts";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
 import { disturb, repairObjects } from "./object-faults.test-kit.ts";
-import type { Kill } from "./operator-process.test-kit.ts";
+import { randomKill } from "./operator-process.test-kit.ts";
 import { endState, run, Stage } from "./scenario.test-kit.ts";
 
 /** `SEED=17 WALKS=1 node …` replays one walk. */
@@ -64,12 +64,6 @@ function lastSpec(random: Random): KVClusterSpec {
     updatePolicy: { pause: false },
     paused: false,
   };
-}
-
-function randomKill(random: Random): Kill | null {
-  return random.chance(0.15)
-    ? { write: random.below(4), moment: random.pick(["before", "middle", "after"] as const) }
-    : null;
 }
 
 test("after any walk the cluster is that of a fresh install of the last spec", async () => {

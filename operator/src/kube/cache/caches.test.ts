@@ -179,6 +179,27 @@ test("a child that changes hands means both clusters", async (t) => {
   assert.deepEqual([...seen].sort(), ["shop/other", "shop/store"]);
 });
 
+test("a shard's status starts a pass of its parent, and a parent's spec one of both", async (t) => {
+  const bench = await start(t);
+  const named = (name: string, version: string, generation = 1): object => {
+    const wire = Object(wireCluster(version));
+    return { ...wire, metadata: { ...wire.metadata, name, generation } };
+  };
+  const names = ["store", "store-s1", "other-s1"];
+  await fill(bench, { kvclusters: names.map((name) => named(name, "10")) });
+  await until(() => bench.caches.hasSynced);
+  const watch = await reopened(bench, "kvclusters");
+  bench.changed();
+  const change = async (name: string, version: string, generation: number) => {
+    watch.send("MODIFIED", named(name, version, generation));
+    await until(() => bench.caches.cluster({ ...KEY, name })?.metadata.resourceVersion === version);
+    return bench.changed();
+  };
+  assert.deepEqual(await change("store-s1", "11", 1), ["shop/store"]);
+  assert.deepEqual(await change("store", "12", 1), []);
+  assert.deepEqual(await change("store", "13", 2), ["shop/store", "shop/store-s1"]);
+});
+
 test("a KVCluster of which only the status is new is kept, and starts no pass", async (t) => {
   const bench = await start(t);
   await fill(bench, { kvclusters: [wireCluster("10")] });

@@ -18,6 +18,7 @@ const savedFields = [
   "replacements",
   "replacing",
   "storageMove",
+  "sharding",
 ] as const;
 
 export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & {
@@ -26,9 +27,14 @@ export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & 
 
 type Annotations = Readonly<Record<string, string>>;
 
+/** Records only that there may be a shard map, so that the next KVCluster asks for it. */
+const SHARDED: KVClusterStatus["sharding"] = { ready: "", mapVersion: 1, shards: [] };
+
 function savedPartOf(status: object): object {
   return Object.fromEntries(
-    Object.entries(status).filter(([field]) => savedFields.some((saved) => saved === field)),
+    Object.entries(status)
+      .filter(([field]) => savedFields.some((saved) => saved === field))
+      .map(([field, value]) => [field, field === "sharding" ? SHARDED : value]),
   );
 }
 

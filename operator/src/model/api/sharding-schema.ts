@@ -141,6 +141,7 @@ export const shardingStatusSchema = Type.Object(
   {
     ready: string("`AVAILABLE/DESIRED` shards, for display."),
     mapVersion: count("Latest version of the store's shard map that the operator has seen."),
+    mapClusterId: Type.Optional(string("Cluster ID of shard 0 in that map.")),
     shards: list(shard, { description: "All shards.", max: SHARDS_MAX, unique: "name" }),
     move: Type.Optional(move),
     dryRun: Type.Optional(dryRun),

@@ -5,7 +5,7 @@ import { valueAt } from "./json.ts";
 
 const own = {
   podSelector: {
-    matchLabels: { "app.kubernetes.io/name": "kvcluster", "app.kubernetes.io/instance": "store" },
+    matchLabels: { "app.kubernetes.io/name": "kvcluster", "kvcluster.io/store": "store" },
   },
 };
 const operator = {

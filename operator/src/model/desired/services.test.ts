@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { childOf, inputsWith } from "../../../testing/model/desired.ts";
 import { valueAt } from "./json.ts";
 
+const allShards = { "app.kubernetes.io/name": "kvcluster", "kvcluster.io/store": "store" };
 const selector = { "app.kubernetes.io/name": "kvcluster", "app.kubernetes.io/instance": "store" };
 
 test("the headless Service names every pod before it is ready, with all ports", () => {
@@ -31,7 +32,7 @@ test("the client Service is what the spec says, and HTTP only", () => {
   assert.deepEqual(service["spec"], {
     type: "LoadBalancer",
     sessionAffinity: "None",
-    selector,
+    selector: allShards,
     ports: [{ name: "http", port: 5000, targetPort: "http", protocol: "TCP" }],
   });
   assert.equal(service.metadata.annotations?.["example.com/pool"], "internal");
@@ -66,7 +67,7 @@ test("the client Service takes over the fields of Kubernetes' own ServiceSpec", 
   assert.deepEqual(childOf(inputsWith({ service }), "Service/store")["spec"], {
     ...fields,
     sessionAffinity: "None",
-    selector,
+    selector: allShards,
     ports: [{ name: "http", port: 5000, targetPort: "http", protocol: "TCP", nodePort: 30_500 }],
   });
 });

@@ -54,8 +54,11 @@ export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClus
 
 /** The spec that the parent has last given a shard. Null if the annotation is gone or invalid. */
 export function givenSpec(shard: KVCluster): KVClusterSpec | null {
+  const text = shard.metadata.annotations?.[SPEC_ANNOTATION] ?? "";
+  // Decoding is slow, and a pass asks many times for each shard.
+  if (text === canonicalJson(shard.spec)) return shard.spec;
   try {
-    return complete(shard, JSON.parse(shard.metadata.annotations?.[SPEC_ANNOTATION] ?? ""));
+    return complete(shard, JSON.parse(text));
   } catch {
     return null;
   }
@@ -63,7 +66,8 @@ export function givenSpec(shard: KVCluster): KVClusterSpec | null {
 
 /** Whether somebody other than the parent has changed a shard's spec. */
 export function isEdited(shard: KVCluster): boolean {
-  return canonicalJson(givenSpec(shard)) !== canonicalJson(shard.spec);
+  const given = givenSpec(shard);
+  return given !== shard.spec && canonicalJson(given) !== canonicalJson(shard.spec);
 }
 
 export function buildShard(parent: KVCluster, name: string, spec: KVClusterSpec): KubeObject {

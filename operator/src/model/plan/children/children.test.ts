@@ -112,7 +112,11 @@ test("what others added to a selector or to a Service's ports is overwritten fir
   assert.deepEqual((action as { overwrite?: object }).overwrite, {
     spec: {
       ports: [{ name: "http", port: 5000, targetPort: "http", protocol: "TCP" }],
-      selector: { also: null },
+      selector: {
+        "app.kubernetes.io/name": "kvcluster",
+        "kvcluster.io/store": "store",
+        also: null,
+      },
     },
   });
 });

@@ -7,7 +7,7 @@
 import type { KVCluster, Retention } from "../../api/types.ts";
 import { isOwnedByRetention } from "../../desired/metadata.ts";
 import { describeMutation, explains } from "../../desired/webhook-changes.ts";
-import type { Observed, ObservedClaim, ObservedOwnership } from "../../observed.ts";
+import type { Observed, ObservedClaim, ObservedOwnership, ObservedShard } from "../../observed.ts";
 import { isShard } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
@@ -25,10 +25,21 @@ export function appliedRetention(observed: Observed): Retention {
   const isLeft = planOwnership(observed).some(
     (action) => action.type === "setOwned" && !action.isOwned && owned.includes(action.name),
   );
-  const ownsShards = observed.shards?.some((shard) => shard.claims.some(({ isOwned }) => isOwned));
-  return isLeft || (ownsShards && cluster.status?.whenDeleted !== "Retain")
+  return isLeft || observed.shards?.some((shard) => mayOwnClaims(cluster, shard))
     ? "Delete"
     : cluster.spec.storage.retention.whenDeleted;
+}
+
+/** Whether the parent owns a shard's claims, or the shard may still act on a spec that says so. */
+function mayOwnClaims(parent: KVCluster, { cluster, claims }: ObservedShard): boolean {
+  const wasRetained = parent.status?.whenDeleted === "Retain";
+  // The claim of an unfinished restore is always owned.
+  if (claims.some(({ isOwned, isForRestore }) => isOwned && !(isForRestore && wasRetained)))
+    return true;
+  if (cluster?.spec.shardOf?.uid !== parent.metadata.uid) return false;
+  const { whenDeleted, observedGeneration } = cluster.status ?? {};
+  const isBehind = !wasRetained && observedGeneration !== cluster.metadata.generation;
+  return isOwnedByRetention(cluster) || whenDeleted === "Delete" || isBehind;
 }
 
 export function planOwnership(observed: Observed): readonly KubeAction[] {
@@ -81,9 +92,11 @@ function generatedSecrets({
 
 /** An unfinished restore's claim is deleted with the KVCluster, so that the next can start over. */
 function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
+  // The recreated KVCluster of a restored shard has no ID either.
+  const isRestored = isShard(cluster) && cluster.spec.bootstrap.restore === undefined;
   return (
     isOwnedByRetention(cluster) ||
-    (isForRestore === true && cluster.status?.clusterId === undefined)
+    (isForRestore === true && cluster.status?.clusterId === undefined && !isRestored)
   );
 }
 

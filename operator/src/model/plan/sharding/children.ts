@@ -31,8 +31,10 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
   const actions: KubeAction[] = [];
   let hasTurn = parent.isSettled;
   for (const shard of parent.sharding.shards) {
-    const planned =
-      shard.state === "Removing" ? planRemoval(parent, shard) : planSpec(parent, shard, hasTurn);
+    // A hibernated store confirms no map, so the removal has to wait.
+    const isStopping = parent.facts.cluster.spec.replicas === 0 && shard.cluster !== null;
+    const isRemoved = shard.state === "Removing" && !isStopping;
+    const planned = isRemoved ? planRemoval(parent, shard) : planSpec(parent, shard, hasTurn);
     actions.push(...planned);
     if (isJoined(shard)) hasTurn &&= planned.length === 0 && isSettled(shard.cluster);
   }
@@ -43,7 +45,7 @@ function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly 
   const { cluster: live, name, conflict } = shard;
   if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
   // Without the map, a shard that looks new may be one that the store has.
-  const mayStart = hasTurn && parent.sharding.map !== null;
+  const mayStart = hasTurn && parent.sharding.map !== null && isAnnounced(parent, shard);
   if (live === null && !isJoined(shard) && !mayStart) return [];
   const wanted = wantedSpec(parent, shard);
   const given = live === null ? null : givenSpec(live);
@@ -56,13 +58,21 @@ function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly 
   return [{ type: "writeShard", object, uid: live?.metadata.uid ?? null }];
 }
 
+/** While the status has the former shard of its number, a new one would be removed, too. */
+function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
+  const { shards = [] } = facts.cluster.status?.sharding ?? {};
+  return shards.some((one) => one.number === number && one.state === "Starting");
+}
+
 /** A shard that is stopped or stuck doesn't wait for its turn: the new spec may be its cure. */
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
-  return (
-    given?.replicas === 0 ||
-    conditionOf(live?.status, "Stalled")?.status === "True" ||
-    conditionOf(live?.status, "Available")?.reason === "Recovering"
-  );
+  const available = conditionOf(live?.status, "Available");
+  if (given?.replicas === 0 || available?.reason === "Recovering") return true;
+  // One lost machine stalls all shards, and they must not all get an untested spec.
+  const task = conditionOf(live?.status, "Progressing")?.reason;
+  const onlyLacksMember =
+    available?.status === "True" && (task === "WaitingForNodes" || task === "Replacing");
+  return conditionOf(live?.status, "Stalled")?.status === "True" && !onlyLacksMember;
 }
 
 function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClusterSpec {

@@ -88,7 +88,7 @@ function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
 export function findShardProgress(sharding: ShardingFacts, replicas: number): Progress | null {
   const { shards, map } = sharding;
   if (replicas === 0) {
-    const names = shards.flatMap(({ pods, state }) => (state === "Removing" ? [] : pods));
+    const names = shards.flatMap((one) => (isJoined(one) || one.cluster ? one.pods : []));
     const message = `waiting for ${names.map(({ name }) => name).join(", ")} to stop`;
     return names.length === 0 ? null : { status: "True", reason: "Hibernated", message };
   }

@@ -5,10 +5,12 @@
 import type { ShardsResponse } from "@kvcluster/protocol";
 import type { KVCluster, ShardStatus } from "../../api/types.ts";
 import { isEdited } from "../../desired/shard.ts";
+import type { KubeObject } from "../../kube-object.ts";
 import { SHARDS_MAX, shardName } from "../../names.ts";
 import type { Observed, ObservedShard } from "../../observed.ts";
 import { hasSharding } from "../../store.ts";
-import { isBeingDeleted, type StoreViews } from "../facts/store-views.ts";
+import { inheritedStatus } from "../facts/recreation.ts";
+import type { StoreViews } from "../facts/store-views.ts";
 import { conditionOf } from "../status/condition.ts";
 
 export interface ShardFact extends ObservedShard {
@@ -33,6 +35,8 @@ export interface ShardingFacts {
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
 const NUMBERS = Array.from({ length: SHARDS_MAX - 1 }, (_, at) => at + 1);
+/** A rejoin of shard 0 skips a million versions (node/src/shards/recovery.ts). */
+const REJOIN_VERSIONS_MIN = 500_000;
 const NOTHING = { cluster: null, children: [], pods: [], claims: [] } as const;
 
 /** Whether the map names the shard, as far as the operator knows. */
@@ -54,55 +58,74 @@ export function shardingOf(observed: Observed, { leaderView }: StoreViews): Shar
   const responses = nodes.filter((node) => node.type === "responded");
   const leader = responses.find(({ status }) => status !== null && status === leaderView);
   const reported = leader?.shards ?? null;
-  // A map goes back only if shard 0 was recovered from a member that never knew of other shards.
-  const isCurrent =
-    reported?.confirmed === true &&
-    reported.shards[0]?.clusterId === leaderView?.clusterId &&
-    (reported.version >= (cluster.status?.sharding?.mapVersion ?? 0) || !hasJoinedShard(cluster));
-  const map = isCurrent ? reported : null;
-  const shards = NUMBERS.flatMap((number) => factOf(observed, map, number) ?? []);
+  const isOwn = reported?.shards[0]?.clusterId === leaderView?.clusterId;
+  const map =
+    reported?.confirmed && isOwn && !hasForgottenShards(cluster, reported) ? reported : null;
+  const maps = { map, salvaged: isOwn ? null : reported };
+  const shards = NUMBERS.flatMap((number) => factOf(observed, maps, number) ?? []);
   const isRestored = (number: number): boolean =>
     shards.some((one) => one.number === number && one.cluster?.status?.clusterId !== undefined);
-  const unrestored = unrestoredBefore(cluster).filter(
+  const unrestored = unrestoredBefore(observed).filter(
     (number) => number < (map?.shards.length ?? SHARDS_MAX) && !isRestored(number),
   );
   return { wanted: wantedShards(cluster), reported, map, shards, unrestored };
 }
 
-function hasJoinedShard({ status }: KVCluster): boolean {
-  return status?.sharding?.shards.slice(1).some(isJoined) === true;
+/**
+ * Whether shard 0 was recovered from a member that never knew of the other shards. It then confirms
+ * a map without them, whose version soon passes that of the real one.
+ */
+function hasForgottenShards({ status }: KVCluster, { version, shards }: ShardsResponse): boolean {
+  const { mapVersion = 0, mapClusterId, shards: known = [] } = status?.sharding ?? {};
+  const mayHaveKeys = (shard: ShardStatus): boolean =>
+    isJoined(shard) && (shard.state !== "Draining" || shard.ranges !== 0);
+  if (!known.slice(1).some(mayHaveKeys)) return false;
+  const isAlone = shards.length === 1 && shards[0]?.clusterId !== mapClusterId;
+  return version < mapVersion + (isAlone ? REJOIN_VERSIONS_MIN : 0);
 }
 
 function wantedShards({ spec }: KVCluster): number {
   return spec.sharding?.shards ?? 1;
 }
 
-function unrestoredBefore({ spec, status }: KVCluster): readonly number[] {
-  if (spec.bootstrap.restore === undefined) return [];
+function unrestoredBefore(observed: Observed): readonly number[] {
+  const { spec, status } = observed.cluster;
+  if (spec.bootstrap.restore === undefined || inheritedStatus(observed) !== null) return [];
   return status?.clusterId === undefined ? NUMBERS : (status.sharding?.unrestored ?? []);
 }
 
-function factOf(observed: Observed, map: ShardsResponse | null, number: number): ShardFact | null {
+interface Maps {
+  readonly map: ShardsResponse | null;
+  /** That of a recovered shard 0, which can't confirm any before it has rejoined. */
+  readonly salvaged: ShardsResponse | null;
+}
+
+function factOf(observed: Observed, { map, salvaged }: Maps, number: number): ShardFact | null {
   const { cluster: parent } = observed;
   const { uid } = parent.metadata;
   const name = shardName(parent.metadata.name, number);
   const seen = observed.shards?.find((one) => one.number === number) ?? { ...NOTHING, number };
+  const isOwned = ({ metadata }: KubeObject): boolean =>
+    metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
   const found = {
     ...seen,
-    children: seen.children.filter(({ metadata }) =>
-      metadata.ownerReferences?.some((owner) => owner.uid === uid),
-    ),
+    // Orphans count too: the shard may leave before it has adopted them.
+    children: seen.children.filter((one) => isOwned(one) || !one.metadata.ownerReferences?.length),
     claims: seen.claims.filter(({ isSuperseded }) => isSuperseded !== true),
   };
   const before = parent.status?.sharding?.shards.find((one) => one.number === number);
   const isWanted = number < wantedShards(parent);
-  const joined = joinedState(map, number, before);
-  const isOurs = found.cluster?.spec.shardOf?.uid === uid || found.children.length > 0;
+  const isOurs = found.cluster?.spec.shardOf?.uid === uid || found.children.some(isOwned);
+  // A recreated parent has to start the shards that shard 0 needs for its rejoin.
+  const isInherited = !isOurs && found.claims.length > 0 && before?.state !== "Removing";
+  const joined =
+    joinedState(map, number, before) ?? (isInherited ? joinedState(salvaged, number) : null);
   const hasLeft = before !== undefined && before.state !== "Starting";
   const conflict = findConflict(parent, found, isOurs || hasLeft || joined !== null);
   const fact = { ...found, ...(conflict === null ? {} : NOTHING), name, conflict };
   if (joined !== null) return { ...fact, state: joined };
-  const hasRemains = conflict === null && (isOurs || (hasLeft && found.claims.length > 0));
+  const remains = [found.cluster ?? [], found.children, found.pods, found.claims].flat();
+  const hasRemains = conflict === null && (isOurs || (hasLeft && remains.length > 0));
   // A removal is never taken back, because some of the shard's volumes may be gone.
   const isRemoved = hasLeft || (!isWanted && map !== null);
   if (hasRemains && isRemoved) return { ...fact, state: "Removing" };
@@ -113,7 +136,7 @@ function factOf(observed: Observed, map: ShardsResponse | null, number: number):
 function joinedState(
   map: ShardsResponse | null,
   number: number,
-  before: ShardStatus | undefined,
+  before?: ShardStatus,
 ): ShardStatus["state"] | null {
   if (map === null) return before !== undefined && isJoined(before) ? before.state : null;
   const phase = map.shards[number]?.phase;
@@ -123,7 +146,7 @@ function joinedState(
 /** @param isKnown this store has, or has had, a shard of that number */
 function findConflict(
   parent: KVCluster,
-  { cluster, claims }: ObservedShard,
+  { cluster, children, claims }: ObservedShard,
   isKnown: boolean,
 ): string | null {
   if (cluster !== null) {
@@ -131,8 +154,12 @@ function findConflict(
     return `KVCluster ${cluster.metadata.name} isn't a shard of this store: delete it`;
   }
   // Nodes with the data of another store would serve it behind our Service.
-  const others = claims.filter((claim) => claim.isEmpty !== true && !isBeingDeleted(claim));
+  const others = [
+    ...children.flatMap(({ kind, metadata }) =>
+      kind === "StatefulSet" ? `statefulset/${metadata.name}` : [],
+    ),
+    ...claims.flatMap(({ isEmpty, name }) => (isEmpty === true ? [] : `pvc/${name}`)),
+  ];
   if (isKnown || others.length === 0) return null;
-  const names = others.map(({ name }) => name).join(", ");
-  return `volume claims ${names} of an earlier cluster exist: delete them to add this shard`;
+  return `objects of an earlier cluster exist: delete ${others.join(" ")} to add this shard`;
 }

@@ -30,16 +30,27 @@ function addressOf(cluster: KVCluster | null): ShardAddress | null {
 }
 
 /** A recovery gives a shard a new cluster ID. It rejoins once all shards have a leader. */
-function planRejoin({ facts, sharding: { reported, shards: others } }: Parent): MapAction | null {
-  const clusters = [facts.cluster, ...others.filter(isJoined).map(({ cluster }) => cluster)];
+function planRejoin({ facts, sharding }: Parent): MapAction | null {
+  const { reported, map, shards: others } = sharding;
+  // Without the map, the status may have missed a join. The store ignores shards that it lacks.
+  const candidates = others.filter(
+    (shard, at) => shard.number === at + 1 && (map === null || isJoined(shard)),
+  );
+  const clusters = [facts.cluster, ...candidates.map(({ cluster }) => cluster)];
+  const hasForgottenShards = map === null && reported?.confirmed === true;
   const recovered = clusters.flatMap((cluster, number) => {
-    const known = reported?.shards[number]?.clusterId;
-    const { recoveredFrom, clusterId } = cluster?.status ?? {};
-    return recoveredFrom !== undefined && known !== undefined && known !== clusterId ? number : [];
+    // Unlike `recoveredFrom`, the generation is still known to a KVCluster that was recreated.
+    const { volumeGeneration = 1, clusterId } = cluster?.status ?? {};
+    const known = reported?.shards[number]?.clusterId ?? clusterId;
+    return volumeGeneration > 1 && (known !== clusterId || hasForgottenShards) ? number : [];
   });
-  if (recovered.length === 0) return null;
-  const shards = clusters.flatMap((cluster) => addressOf(cluster) ?? []);
-  if (shards.length < clusters.length) return null;
+  const shards: ShardAddress[] = [];
+  for (const address of clusters.map(addressOf)) {
+    if (address === null) break;
+    shards.push(address);
+  }
+  const needed = 1 + (others.findLast(isJoined)?.number ?? 1);
+  if (recovered.length === 0 || shards.length < needed) return null;
   return {
     type: "recoverShards",
     shards,
@@ -72,7 +83,8 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
   const added = sharding.shards.filter((shard) => shard.number < wanted && !isJoined(shard));
   // Shards that join together get even shares, and no range moves twice.
   const areComplete = added.every((shard) => isHealthy(shard) || isStuck(shard));
-  for (const shard of areComplete ? added : []) {
+  // A new shard has the latest spec, which must have worked for shard 0.
+  for (const shard of areComplete && isSettled ? added : []) {
     const isNext = shard.number === shards.length + 1 && isHealthy(shard);
     const address = isNext ? addressOf(shard.cluster) : null;
     if (address !== null) shards.push(address);

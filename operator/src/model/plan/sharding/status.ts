@@ -23,7 +23,10 @@ export function isAvailable({ reported }: ShardingFacts, shard: ShardFact): bool
 export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): ShardingStatus | null {
   const { metadata, spec, status } = facts.cluster;
   const { map, reported, wanted, unrestored } = sharding;
-  if (spec.sharding === undefined && sharding.shards.length === 0) return null;
+  const before = status?.sharding;
+  const mayHaveShards = map === null && ((before?.mapVersion ?? 0) > 0 || unrestored.length > 0);
+  if (spec.sharding === undefined && sharding.shards.length === 0 && !mayHaveShards) return null;
+  const mapClusterId = map?.shards[0]?.clusterId ?? before?.mapClusterId;
   const leader = leaderOf(facts);
   const first: ShardStatus = {
     number: 0,
@@ -36,13 +39,16 @@ export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): Shardin
     const { number, name, state, cluster, pods } = shard;
     const node = pods.find((pod) => pod.name === cluster?.status?.leader)?.nodeName;
     const available = isAvailable(sharding, shard);
-    return { number, name, state, available, ...detailsOf(map, number, node) };
+    const { ranges } = before?.shards.find((one) => one.number === number) ?? {};
+    const kept = map === null && ranges !== undefined ? { ranges } : {};
+    return { number, name, state, available, ...kept, ...detailsOf(map, number, node) };
   });
   const shards = [first, ...others];
-  const dryRun = map === null ? status?.sharding?.dryRun : dryRunOf(facts, map);
+  const dryRun = map === null ? before?.dryRun : dryRunOf(facts, map);
   return {
     ready: `${shards.filter(({ available }) => available).length}/${wanted}`,
-    mapVersion: map?.version ?? status?.sharding?.mapVersion ?? 0,
+    mapVersion: map?.version ?? before?.mapVersion ?? 0,
+    ...(mapClusterId === undefined ? {} : { mapClusterId }),
     shards,
     ...(map?.move && { move: moveOf(map.move) }),
     ...(dryRun && { dryRun }),
@@ -88,7 +94,9 @@ function dryRunOf(
   const seen = [...(before && isComparable(before) ? before.clients : []), ...reported]
     .map(({ subject, issuer, partitions, lastSeen }) => {
       const atMs = Math.floor((parseTime(lastSeen) ?? now) / MINUTE_MS) * MINUTE_MS;
-      return { subject, issuer, partitions: partitions.slice(0, 512).toWellFormed(), atMs };
+      // The API server replaces half a surrogate pair, which would look like another client.
+      const names = { subject: subject.toWellFormed(), issuer: issuer.toWellFormed() };
+      return { ...names, partitions: partitions.slice(0, 512).toWellFormed(), atMs };
     })
     .filter(({ atMs }) => now - atMs < DRY_RUN_WINDOW_MS)
     .sort((a, b) => b.atMs - a.atMs);

@@ -133,10 +133,16 @@ const degraded: Readonly<Record<string, Scene>> = {
 
 /** tests/simulation/operator/recovery.test.ts covers it. */
 const RECOVERING = "Recovering";
+/** tests/simulation/operator/shards.test.ts has their causes. */
+const ofShards = {
+  available: ["ShardUnavailable"],
+  progressing: ["Resharding", "UpdatingShards"],
+  degraded: ["ShardDegraded", "ReshardingBlocked"],
+};
 
 test("each reason of Available has its cause", () => {
   assert.deepEqual(
-    [...Object.keys(available), RECOVERING].sort(),
+    [...Object.keys(available), ...ofShards.available, RECOVERING].sort(),
     [...conditionReasons.Available].sort(),
   );
   for (const [reason, scene] of Object.entries(available)) {
@@ -146,7 +152,7 @@ test("each reason of Available has its cause", () => {
 
 test("each reason of Progressing has its cause", () => {
   assert.deepEqual(
-    [...Object.keys(progressing), RECOVERING].sort(),
+    [...Object.keys(progressing), ...ofShards.progressing, RECOVERING].sort(),
     [...conditionReasons.Progressing].sort(),
   );
   for (const [reason, scene] of Object.entries(progressing)) {
@@ -157,7 +163,7 @@ test("each reason of Progressing has its cause", () => {
 test("each reason of Degraded has its cause", () => {
   // The first two need children, and the last is the reconciler's.
   const elsewhere = ["Misconfigured", "ObjectFailing", "ActionFailed"];
-  const known = [...Object.keys(degraded), ...elsewhere, RECOVERING];
+  const known = [...Object.keys(degraded), ...elsewhere, ...ofShards.degraded, RECOVERING];
   assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());
   for (const [reason, scene] of Object.entries(degraded)) {
     assert.equal(conditionsOf(scene)[2]?.reason, reason);

@@ -1,0 +1,184 @@
+/**
+ * The shard map of a simulated store, as node/src/shards/admin.ts, recovery.ts and
+ * balancing/coordinator.ts change it. A shard either has keys or has none.
+ */
+import type { ShardAddress, ShardingRequest, ShardsResponse } from "@kvcluster/protocol";
+import { Violation } from "./rules.ts";
+import type { World } from "./world.ts";
+
+interface Entry extends ShardAddress {
+  readonly phase: "filling" | "active" | "draining";
+  /** Since when it has had no keys. Null: it has some. */
+  readonly emptySince: number | null;
+}
+
+export interface MapState extends Required<ShardingRequest> {
+  readonly version: number;
+  readonly shards: readonly Entry[];
+}
+
+const NO_MAP: MapState = {
+  version: 0,
+  shards: [],
+  prefixes: [],
+  balance: false,
+  retainMs: 600_000,
+};
+const VERSION_GAP = 1_000_000;
+
+function conflict(message: string): Error {
+  return Object.assign(new Error(message), { code: "SHARDING_CONFLICT" });
+}
+
+function activeEntry(clusterId: string): Entry {
+  return { clusterId, members: [], phase: "active", emptySince: null };
+}
+
+export class SimShardMap {
+  current: MapState = NO_MAP;
+  /** The map of a salvaged shard 0 whose survivor had fallen behind. */
+  salvaged: MapState | null = null;
+  /** How likely a response is outdated, and how likely a request takes effect after its timeout. */
+  unreliability = 0;
+  /** No shard has space for a move. */
+  isFull = false;
+  #previous: MapState = NO_MAP;
+  #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];
+  readonly #home: World;
+
+  constructor(home: World) {
+    this.#home = home;
+  }
+
+  names(shard: World): boolean {
+    return this.#home.shards.indexOf(shard) < Math.max(1, this.current.shards.length);
+  }
+
+  isDetached(shard: World): boolean {
+    const { shards } = (shard === this.#home && this.salvaged) || this.current;
+    if (shards.length <= 1) return shard !== this.#home;
+    return shards[shard.shards.indexOf(shard)]?.clusterId !== shard.store.clusterId;
+  }
+
+  #isUp(number: number): boolean {
+    const shard = this.#home.shards[number];
+    return shard !== undefined && shard.store.leader !== null && !this.isDetached(shard);
+  }
+
+  #change(change: Partial<MapState>): void {
+    this.#previous = this.current;
+    this.current = { ...this.current, version: this.current.version + 1, ...change };
+    const phases = this.current.shards.map(({ phase }) => phase);
+    this.#home.log.push(`map ${this.current.version}: ${phases.join(" ")}`);
+  }
+
+  /** The map in a backup, which names the clusters that the restore will create. */
+  restore(count: number): void {
+    const shards = this.#home.shards.slice(0, count).map(({ store }) => activeEntry(store.nextId));
+    this.#change({ shards, prefixes: ["users/"] });
+  }
+
+  /** `GET /v1/shards` on the leader of shard 0. @param isSetUp it has `sharding.shard` */
+  respond(isSetUp: boolean): ShardsResponse {
+    const { random, store } = this.#home;
+    const isStale = random.chance(this.unreliability);
+    const map = isSetUp ? (this.salvaged ?? (isStale ? this.#previous : this.current)) : NO_MAP;
+    const entries = map.shards.length > 1 ? map.shards : [activeEntry(store.clusterId ?? "")];
+    const usage = { keys: 1, bytes: 1, requestsPerSecond: 0 };
+    return {
+      ...map,
+      ...{ dryRun: [], pendingPrefixes: null, requested: null, hotspots: [] },
+      ...{ move: null, lastMove: null },
+      confirmed: isSetUp && !isStale && this.#isUp(0),
+      settled: entries.every(({ phase }) => phase === "active"),
+      shards: entries.map(({ emptySince: _, ...entry }, number) => ({
+        ...{ ...entry, ...usage, number, leader: null, revision: 1, freeBytes: 1 },
+        available: this.#isUp(number),
+      })),
+      ranges: entries.flatMap(({ emptySince }, shard) =>
+        emptySince === null ? { ...usage, shard, start: {}, end: null } : [],
+      ),
+    };
+  }
+
+  /** `PUT /v1/shards` */
+  request(request: ShardingRequest): void {
+    const { random, now, shards } = this.#home;
+    for (const shard of shards.slice(1, request.shards.length + 1)) {
+      const { members = [] } = shard.findCluster()?.status ?? {};
+      const healthy = members.filter(
+        ({ health, role }) => health === "healthy" && role !== "learner",
+      );
+      if (this.names(shard) || healthy.length === shard.findCluster()?.spec.replicas) continue;
+      throw new Violation(`${shard.name} joins with ${healthy.length} healthy voters`);
+    }
+    if (random.chance(this.unreliability)) {
+      this.#delayed.push({ request, at: now + random.below(15_000) });
+      throw Object.assign(new Error("no response"), { code: "OUTCOME_UNKNOWN" });
+    }
+    const rejection = this.#configure(request);
+    if (rejection !== null) throw conflict(rejection);
+  }
+
+  /** @returns why it is rejected */
+  #configure(request: ShardingRequest): string | null {
+    const { now, store, shards: worlds } = this.#home;
+    if (!this.#isUp(0) || this.salvaged !== null) return "shard 0 is down";
+    const known = this.current.shards.length > 1 ? this.current.shards : [];
+    const addresses = [activeEntry(store.clusterId ?? ""), ...request.shards];
+    for (const [number, { clusterId }] of addresses.entries()) {
+      const expected = known[number]?.clusterId ?? enlistedId(worlds[number]);
+      if (expected !== clusterId) return `shard ${number} doesn't run as cluster ${clusterId}`;
+    }
+    const wanted = addresses.map((address, number): Entry => {
+      const phase = number === 0 || known[number]?.phase === "active" ? "active" : "filling";
+      return { emptySince: now, ...known[number], ...address, phase };
+    });
+    const draining = known
+      .slice(wanted.length)
+      .map((one): Entry => ({ ...one, phase: "draining" }));
+    this.#change({ ...request, shards: [...wanted, ...draining] });
+    return null;
+  }
+
+  /** `POST /v1/shards/recover` */
+  recover(addresses: readonly ShardAddress[]): void {
+    if (addresses.length < 2) throw new Violation("a recovery names fewer than two shards");
+    if (this.salvaged?.version === 0) throw conflict("it wasn't salvaged from shard 0");
+    for (const [number, { clusterId }] of addresses.entries()) {
+      const { store } = this.#home.shards[number] ?? {};
+      if (store?.clusterId !== clusterId || store.leader === null) throw conflict("it is down");
+    }
+    const { shards: before, version } = this.current;
+    if (addresses.length < before.length) throw conflict("a shard is missing");
+    const shards = before.map((entry, number) => ({ ...entry, ...addresses[number] }));
+    const gap = shards[0]?.clusterId === before[0]?.clusterId ? 0 : VERSION_GAP;
+    this.salvaged = null;
+    this.#change({ shards, version: version + gap + 1 });
+  }
+
+  tick(): void {
+    const { now, random } = this.#home;
+    for (const { request, at } of this.#delayed) if (at <= now) this.#configure(request);
+    this.#delayed = this.#delayed.filter(({ at }) => at > now);
+    const { shards, retainMs } = this.current;
+    const isUp = this.salvaged === null && shards.every((_, number) => this.#isUp(number));
+    const at = shards.findLastIndex(({ phase }) => phase !== "active");
+    const entry = shards[at];
+    if (entry === undefined || !isUp || this.isFull || random.chance(0.5)) return;
+    if (entry.phase === "filling") {
+      this.#change({ shards: shards.with(at, { ...entry, phase: "active", emptySince: null }) });
+    } else if (entry.emptySince === null) {
+      this.#change({ shards: shards.with(at, { ...entry, emptySince: now }) });
+    } else if (now >= entry.emptySince + retainMs) this.#change({ shards: shards.slice(0, -1) });
+  }
+}
+
+/** The ID of a cluster whose members all run with `sharding.shard`. Otherwise null. */
+function enlistedId(shard: World | undefined): string | null {
+  if (shard === undefined || shard.store.leader === null) return null;
+  const { store, kubernetes, shardedRevisions } = shard;
+  const pods = kubernetes.pods.filter((pod) => pod.isUp && shardedRevisions.has(pod.revision));
+  const isComplete = store.members.every(({ name }) => pods.some((pod) => pod.name === name));
+  return isComplete ? store.clusterId : null;
+}

@@ -1,0 +1,259 @@
+/** Scripted lives of sharded stores. Shards have one node wherever more would add nothing. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Observed, plan } from "../../../operator/src/model/index.ts";
+import type { Planner } from "../../../operator/src/reconcile/index.ts";
+import { makeSpec } from "../../../operator/testing/model/plan.ts";
+import { badImages } from "../../../operator/testing/world/outages.ts";
+import type { World } from "../../../operator/testing/world/world.ts";
+import { draw } from "../../budget.test-kit.ts";
+import {
+  condition,
+  installed,
+  loseQuorum,
+  ShardedStage,
+  sharded,
+  unshard,
+} from "./shards.test-kit.ts";
+
+const small = { ...sharded(2), replicas: 1 };
+
+function retain(parent: World, changes: object): void {
+  const { storage } = parent.cluster.spec;
+  parent.editSpec({ storage: { ...storage, retention: { ...storage.retention, ...changes } } });
+}
+
+function imageOf({ kubernetes }: World): string | undefined {
+  return kubernetes.statefulSet?.image;
+}
+
+function isRolling({ kubernetes: { pods, statefulSet } }: World): boolean {
+  const updated = pods.filter((pod) => pod.isReady && pod.revision === statefulSet?.revision);
+  return updated.length !== statefulSet?.replicas;
+}
+
+function stateOf({ parent }: ShardedStage, number: number): string | undefined {
+  return parent.cluster.status?.sharding?.shards.find((one) => one.number === number)?.state;
+}
+
+test("a store with TLS grows, shrinks and grows again beside the retained volumes", async () => {
+  const stage = await installed({ replicas: 1, tls: { ...makeSpec().tls, mode: "Operator" } });
+  const [parent, , last] = stage.world.shards;
+  retain(parent, { whenScaled: "Retain" });
+  for (const shards of [3, 2, 3]) {
+    parent.editSpec(sharded(shards));
+    await stage.settle();
+  }
+  retain(parent, { whenScaled: "Delete" });
+  unshard(parent);
+  await stage.settle();
+  assert.deepEqual(
+    last.view().claims.map(({ name }) => name),
+    ["data-demo-s2-0"],
+  );
+  assert.equal(last.children.size, 0);
+  assert.equal(parent.cluster.status?.sharding, undefined);
+});
+
+test("a bad spec stops at shard 0, a good one rolls in turn, and leaders spread", async () => {
+  const stage = new ShardedStage();
+  const { parent, shards } = stage.world;
+  for (const machine of [3, 4, 5]) parent.kubernetes.nodes.delete(`node-${machine}`);
+  parent.create(sharded(3));
+  await stage.settle();
+  for (const bad of draw(badImages, 8)) {
+    const good = imageOf(parent);
+    parent.editSpec({ image: `${bad}:1` });
+    await stage.wait(7);
+    assert.deepEqual(shards.map(imageOf), [`${bad}:1`, good, good]);
+    parent.editSpec({ image: `kv:${bad}` });
+    await stage.settle(() => assert.ok(shards.filter(isRolling).length <= 1));
+  }
+  for (const { store, nodes, kubernetes } of shards) {
+    const pod = kubernetes.pods.find(({ nodeName }) => nodeName === "node-0") ?? assert.fail();
+    store.lead(nodes.diskOf(pod)?.nodeId ?? null);
+  }
+  await stage.settle();
+  const machines = parent.cluster.status?.sharding?.shards.map(({ leaderNode }) => leaderNode);
+  assert.deepEqual(machines?.sort(), ["node-0", "node-1", "node-2"]);
+});
+
+test("a shard that only lacks a member still waits for its turn", async () => {
+  const stage = await installed({
+    ...sharded(2),
+    repair: { ...makeSpec().repair, enabled: false },
+  });
+  const [parent, child] = stage.world.shards;
+  child.kubernetes.unschedulableFrom = 2;
+  child.kubernetes.deletePod(child.kubernetes.podAt(2) ?? assert.fail());
+  await stage.wait(9);
+  assert.match(condition(parent, "Stalled"), /^True ShardDegraded: shard 1 \(demo-s1\)/);
+  parent.editSpec({ image: "broken:1" });
+  await stage.wait(2);
+  assert.equal(imageOf(child), "kv:1");
+});
+
+test("a shard doesn't join with a spec that has failed on shard 0", async () => {
+  const stage = await installed(small);
+  stage.parent.editSpec(sharded(3));
+  await stage.until(() => stage.world.shards[2].findCluster() !== null);
+  stage.parent.editSpec({ image: "gated:1" });
+  await stage.wait(4);
+  assert.equal(stateOf(stage, 2), "Starting");
+});
+
+test("the conditions report a drain that is stuck, and a shard that lost everything", async () => {
+  const stage = await installed(small);
+  const [parent, child] = stage.world.shards;
+  stage.world.map.isFull = true;
+  parent.editSpec(sharded(1));
+  await stage.wait(4);
+  assert.match(condition(parent, "Progressing"), /^True Resharding: shard 1 .*: draining/);
+  assert.match(condition(parent, "Degraded"), /^True ReshardingBlocked: the keys of shard 1/);
+  parent.restartPods();
+  parent.editSpec(sharded(2));
+  stage.world.map.isFull = false;
+  await stage.until(() => condition(parent, "Progressing").startsWith("True UpdatingShards"));
+  await loseShard(stage, child);
+  assert.match(condition(parent, "Available"), /^False ShardUnavailable: shard 1 \(demo-s1\)/);
+  assert.match(condition(parent, "Progressing"), /all nodes are blank, but store demo has this/);
+});
+
+async function loseShard(stage: ShardedStage, shard: World): Promise<void> {
+  shard.mayLoseData = true;
+  shard.deleteResource();
+  shard.deleteChild(shard.statefulSetKey);
+  Object.assign(shard.kubernetes, { pods: [], claims: [] });
+  await stage.wait(3);
+}
+
+test("a parent that is recreated without spec.sharding drains its shards first", async () => {
+  for (const remove of ["delete", "orphan"] as const) {
+    const stage = await installed(small);
+    stage.parent[remove]();
+    await stage.wait(1);
+    stage.parent.create({ replicas: 1 });
+    await stage.settle();
+  }
+});
+
+test("the orphaned objects of a shard that leaves before it adopts them are deleted", async () => {
+  const stage = await installed(small);
+  stage.parent.orphan();
+  stage.parent.create({ ...small, ...sharded(1) });
+  for (let pass = 0; pass < 20; pass += 1) {
+    await stage.pass(stage.parent);
+    stage.parent.tick();
+  }
+  await stage.settle();
+});
+
+test("hibernation also stops a shard that is being removed", async () => {
+  const stage = await installed(small);
+  stage.parent.editSpec(sharded(1));
+  await stage.until(() => stateOf(stage, 1) === "Removing");
+  stage.parent.editSpec({ replicas: 0 });
+  await stage.until(() => condition(stage.parent, "Progressing").startsWith("False Hibernated"));
+  assert.deepEqual(
+    stage.world.shards.flatMap(({ kubernetes }) => kubernetes.pods),
+    [],
+  );
+});
+
+test("the parent can't be deleted until its shards have applied Retain", async () => {
+  const stage = await installed(small);
+  const [parent, child] = stage.world.shards;
+  retain(parent, { whenDeleted: "Delete" });
+  await stage.pass(parent);
+  retain(parent, { whenDeleted: "Retain" });
+  child.forbid = () => "a webhook is down";
+  for (const shard of [parent, parent, child, parent]) await stage.pass(shard);
+  assert.throws(() => parent.delete(), /hasn't applied whenDeleted/);
+});
+
+async function restored(): Promise<ShardedStage> {
+  const stage = new ShardedStage();
+  stage.restore(2, small);
+  await stage.settle();
+  return stage;
+}
+
+test("the recreated KVCluster of a restored shard retains its volumes", async () => {
+  const stage = await restored();
+  const [parent, child] = stage.world.shards;
+  parent.editSpec({ replicas: 0 });
+  await stage.wait(2);
+  child.deleteResource();
+  await stage.wait(2);
+  parent.delete();
+  assert.equal(child.kubernetes.claimAt(0)?.isDeleting, false);
+});
+
+test("a recreated parent doesn't restore a lost shard from the old backup", async () => {
+  const stage = await restored();
+  const [parent, child] = stage.world.shards;
+  const { spec } = parent.cluster;
+  parent.orphan();
+  parent.create(spec);
+  await loseShard(stage, child);
+  assert.match(condition(parent, "Available"), /^False ShardUnavailable/);
+});
+
+test("shard 0 rejoins if it was lost before the status recorded a new shard", async () => {
+  const stage = new ShardedStage();
+  const [parent, child] = stage.world.shards;
+  parent.create({ ...small, replicas: 2 });
+  await stage.until(() => stage.world.map.names(child));
+  loseQuorum(parent);
+  parent.tick();
+  await stage.settle();
+});
+
+test("shard 0 rejoins if the parent is recreated right after its recovery", async () => {
+  const stage = await installed({ ...small, replicas: 2 });
+  const { parent } = stage;
+  loseQuorum(parent);
+  await stage.until(() => parent.cluster.status?.recoveredFrom !== undefined);
+  parent.delete();
+  await stage.wait(1);
+  parent.create(small);
+  await stage.settle();
+});
+
+test("a survivor of shard 0 that never knew the other shards gets none deleted", async () => {
+  const stage = await installed({ ...small, replicas: 2 });
+  const { parent, map } = stage.world;
+  loseQuorum(parent);
+  parent.tick();
+  // Each change of its members raises the version.
+  map.salvaged = { ...map.current, shards: [], version: map.current.version + 1 };
+  await stage.settle();
+  assert.equal(map.salvaged, null);
+});
+
+/** The planner, with a field of its observation replaced wherever it occurs. */
+function believing(part: keyof Observed, from: RegExp, to: string): Planner {
+  return (observed, defaults) => {
+    const changed = JSON.parse(JSON.stringify(observed[part] ?? []).replace(from, to));
+    return plan({ ...observed, [part]: changed }, defaults);
+  };
+}
+
+test("a planner that deletes a draining shard is caught", async () => {
+  const hasty = believing("nodes", /"phase":"draining",(?=[^{}]*"number")/g, "");
+  const stage = await installed(small, { plan: hasty });
+  stage.world.map.isFull = true;
+  stage.parent.editSpec(sharded(1));
+  await assert.rejects(stage.wait(3), /the map names demo-s1/);
+});
+
+test("a planner that lets a shard join with learners is caught", async () => {
+  const hasty = believing("shards", /"learner"/g, '"follower"');
+  await assert.rejects(installed(sharded(2), { plan: hasty }), /joins with \d healthy voters/);
+});
+
+test("a planner that bootstraps a shard of the map is caught", async () => {
+  const forgetful = believing("cluster", /(?<=joined\\?":)true/g, "false");
+  const stage = await installed(small, { plan: forgetful });
+  await assert.rejects(loseShard(stage, stage.world.shards[1]), /starts empty again/);
+});
