@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart cda0a3ed83b394c4eecae70c3622b4c4
+# chart e36338e04973b6da3b6f28e68e5f9db6
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

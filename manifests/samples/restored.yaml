@@ -10,6 +10,8 @@ spec:
     size: 1Gi
   encryption:
     secretName: store-keyring
+  # The backup of a sharded store also needs this field.
+  # sharding: { shards: 3, prefixes: [app/users/] }
   bootstrap:
     restore:
       persistentVolumeClaim:

@@ -21,6 +21,9 @@ spec:
     # Deleting a namespace deletes its claims, regardless of their owner.
     - name: namespace-stays
       expression: request.userInfo.username != "system:serviceaccount:kube-system:namespace-controller"
+    # The parent owns a shard's claims, so deleting the shard's KVCluster deletes no data.
+    - name: not-a-shard
+      expression: "!has(oldObject.spec.shardOf)"
   validations:
     - expression: >-
         oldObject.spec.storage.retention.whenDeleted != "Retain" ||

@@ -1,5 +1,8 @@
 {{- $name := default .Release.Name .Values.name }}
 {{- $annotations := deepCopy (default (dict) .Values.annotations) }}
+{{- if hasKey .Values.spec "shardOf" }}
+{{- fail "Only the operator sets spec.shardOf. Set spec.sharding on the parent instead." }}
+{{- end }}
 {{- /*
 A scale to 0 leaves spec.replicas without a field manager, so Helm would start the pods again without
 a conflict. The annotation distinguishes that from a store that Helm itself has stopped.

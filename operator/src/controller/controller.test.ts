@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock } from "../../testing/kube/scripted-api-server.ts";
+import { clusterWith } from "../../testing/model/desired.ts";
 import type { ClusterKey, ReconcileResult } from "../reconcile/index.ts";
 import { Controller, type Log } from "./controller.ts";
 import { OperatorMetrics } from "./metrics.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 const key: ClusterKey = { namespace: "shop", name: "store" };
-const cluster = {} as Extract<ReconcileResult, { type: "reconciled" }>["cluster"];
+const cluster = clusterWith();
 const fine: ReconcileResult = {
   type: "reconciled",
   cluster,
@@ -72,6 +73,17 @@ test("a cluster is looked at when it changes and again after the resync time", a
   clock.advance(1);
   await settle();
   assert.equal(passes.length, 2);
+  stop.abort();
+  await ended;
+});
+
+test("a shard exports no conditions, because its parent reports them", async () => {
+  const cluster = clusterWith({ shardOf: { name: "parent", uid: "a", number: 1 } });
+  const { controller, metrics, stop, ended } = start(async () => ({ ...fine, cluster }));
+  controller.add(key);
+  await settle();
+  assert.doesNotMatch(await metrics.render(), /cluster_condition\{/);
+  assert.match(await metrics.render(), /last_success_timestamp_seconds\{/);
   stop.abort();
   await ended;
 });

@@ -103,7 +103,10 @@ export class Controller {
     const hasFailed = failures.length > 0;
     metrics.noteReconcile(hasFailed ? "failed" : "ok", tookMs);
     metrics.noteActions(done.length);
-    metrics.noteCluster(key, status, hasFailed ? null : clock.now());
+    const succeededAt = hasFailed ? null : clock.now();
+    // The parent's conditions cover its shards. A shard's own would alert before it has joined.
+    if (result.cluster.spec.shardOf === undefined) metrics.noteCluster(key, status, succeededAt);
+    else metrics.noteAttempt(key, succeededAt);
     for (const failure of failures) this.#reportFailure(key, failure);
     const fields = { ...key, done, tookMs: Math.round(tookMs) };
     if (done.length > 0) log.info(fields, done.join("; "));

@@ -80,7 +80,7 @@ export const metricTable: MetricTable = {
   condition: gauge(
     "cluster_condition",
     [...cluster, "condition"],
-    "Each condition of the KVCluster: 1 True, 0 False, -1 Unknown",
+    "Each condition of the KVCluster: 1 True, 0 False, -1 Unknown. A parent reports for its shards",
   ),
   lastSuccess: gauge(
     "cluster_last_success_timestamp_seconds",

@@ -177,6 +177,22 @@ function otherShard(metric: string, values: string, more = {}): Record<string, s
   );
 }
 
+/** The same series from the pods of a shard. Prometheus adds `up`, so it has no such label. */
+export function inShard(shard: number, series: SeriesMap): SeriesMap {
+  const entries = Object.entries(series).map(([name, values]) => {
+    const label = name.startsWith("up{") ? "" : `shard="${shard}",`;
+    return [name.replace('pod="', `${label}pod="s${shard}-`), values];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** A paused roll that turns sharding on or off: only one node has the label `shard`. */
+export const partlyLabeled: SeriesMap = {
+  ...healthyPod("store-0", 3),
+  ...healthyPod("store-1", 3),
+  ...inShard(0, healthyPod("store-2", 3)),
+};
+
 function moving(startSeconds: number, copiedBytes: string): Record<string, string> {
   return {
     [of("kvcluster_shard_move_age_seconds", "store-0")]: growing(60, startSeconds),

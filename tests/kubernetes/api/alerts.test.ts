@@ -8,8 +8,10 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { grafanaDashboard } from "../../../operator/src/model/desired/monitoring/dashboard.ts";
 import {
   clusterRuleGroups,
+  type DesiredInputs,
   type Json,
   operatorAlerts,
   operatorRuleGroups,
@@ -22,7 +24,10 @@ import {
   healthy,
   healthyOperator,
   healthySingle,
+  inShard,
+  of,
   operatorScenarios,
+  partlyLabeled,
   rolling,
   type Scenario,
   type SeriesMap,
@@ -150,6 +155,63 @@ test("nothing fires on a healthy store, a single node, a roll, or one of five aw
   await promtool("test", "rules", write("well.json", testFile(rules, well)));
   const operator = testFile(operatorRules, [unitTest(healthyOperator, quiet)]);
   await promtool("test", "rules", write("operator-well.json", operator));
+});
+
+function sharded(...states: readonly ("Active" | "Starting" | "Removing")[]): DesiredInputs {
+  const inputs = inputsWith({ sharding: { shards: states.length, prefixes: [""] } });
+  const shards = states.map((state, number) => ({ number, state, name: "", available: true }));
+  const status = { sharding: { ready: "", mapVersion: 1, shards } };
+  return { ...inputs, cluster: { ...inputs.cluster, status } };
+}
+
+async function assertPasses(inputs: DesiredInputs, tests: readonly Json[]): Promise<void> {
+  const ruleFile = write("sharded.json", { groups: clusterRuleGroups(inputs) });
+  const { code, stdout, stderr } = await testRules(write("test.json", testFile(ruleFile, tests)));
+  assert.equal(code, 0, stdout + stderr);
+}
+
+test("each alert fires for one shard of several, unless it isn't part of the store", async () => {
+  const once = [...new Map(scenarios.map((scenario) => [scenario.alert, scenario])).values()];
+  const tests = once.map((scenario) => {
+    const ill = illSeries(healthy, scenario);
+    const series = { ...inShard(0, healthySingle), ...inShard(1, ill) };
+    const firing = (...names: readonly string[]): Json =>
+      unitTest(series, [{ minute: scenario.firesAt, firing: names }]);
+    return { loud: firing(scenario.alert), quiet: firing() };
+  });
+  const [loud, quiet] = [tests.map((one) => one.loud), tests.map((one) => one.quiet)];
+  await assertPasses(sharded("Active", "Active", "Removing"), loud);
+  await assertPasses(sharded("Active", "Starting"), quiet);
+});
+
+test("nothing fires while sharding is turned on or off", async () => {
+  for (const inputs of [sharded("Active"), inputsWith()]) {
+    await assertPasses(inputs, [unitTest(partlyLabeled, [{ minute: 20, firing: [] }])]);
+  }
+});
+
+test("the dashboard's queries are valid, and count each selected shard once", async () => {
+  const keys = { [of("kvcluster_keys", "store-0")]: "10", [of("kvcluster_keys", "store-1")]: "10" };
+  const two = { ...inShard(0, keys), ...inShard(1, keys) };
+  for (const [inputs, series, selected, value] of [
+    [inputsWith(), keys, "", 10],
+    [sharded("Active"), { ...keys, ...inShard(0, keys) }, ".*", 10],
+    [sharded("Active", "Active"), two, ".*", 20],
+    [sharded("Active", "Active"), two, "1", 10],
+  ] as const) {
+    const text = JSON.stringify(grafanaDashboard(inputs.cluster)["panels"]);
+    const panels: { title: string; targets?: { expr: string }[] }[] = JSON.parse(
+      text.replaceAll("$shard", selected).replaceAll("$__rate_interval", "5m"),
+    );
+    const queries = panels.flatMap(({ title, targets = [] }) =>
+      targets.map(({ expr }) =>
+        title === "Keys"
+          ? { expr, exp_samples: [{ labels: "{}", value }] }
+          : { expr: `(${expr}) < 0`, exp_samples: [] },
+      ),
+    );
+    await assertPasses(inputs, [{ ...Object(unitTest(series, [])), promql_expr_test: queries }]);
+  }
 });
 
 test("a failed expectation fails: promtool is really asked", async () => {

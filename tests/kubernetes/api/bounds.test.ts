@@ -17,6 +17,8 @@ import {
   fullSpec,
   type Path,
   put,
+  shardedSpec,
+  shardSpec,
   shownPath,
   webRestoreSpec,
 } from "./specs.test-kit.ts";
@@ -66,6 +68,8 @@ const all = [
   ...below(["bootstrap", "restore", "http"], webRestoreSpec),
   ...below(["tls", "issuerRef"], certManagerSpec),
   ...below(["encryption"], webRestoreSpec),
+  ...below(["sharding"], shardedSpec),
+  ...below(["shardOf"], shardSpec),
 ];
 
 interface Case extends Field {
@@ -176,10 +180,11 @@ test("what is required is missed at its place", async () => {
 
 test("the bounds of numbers are legal themselves", async () => {
   const numbers = all.filter(({ schema }) => schema["type"] === "integer");
-  assert.equal(numbers.length, 32);
+  assert.equal(numbers.length, 35);
   for (const { path, schema, base } of numbers) {
     for (const bound of [schema["minimum"], schema["maximum"]]) {
-      const response = await server().tryCreate(put(base, path, bound));
+      const name = base === shardSpec ? `store-s${bound}` : "store";
+      const response = await server().tryCreate(put(base, path, bound), name);
       assert.equal(response.type, "accepted", `${shownPath(path)} ${bound}`);
     }
   }

@@ -104,9 +104,9 @@ test("a deletion waits until the operator has applied that data is retained", as
     await isServed(DEFINITION_NAME);
     const manifest = "apiVersion: kvcluster.io/v1alpha1\nkind: KVCluster\nmetadata: {name: store}";
     await kubectl(["apply", "-n", namespace, "-f", "-"], manifest);
-    const report = async (whenDeleted: "Retain" | "Delete"): Promise<void> => {
+    const report = async (whenDeleted: "Retain" | "Delete", what = store): Promise<void> => {
       const patch = JSON.stringify({ status: { whenDeleted } });
-      await kubectl(["patch", ...store, "--subresource=status", "--type=merge", "-p", patch]);
+      await kubectl(["patch", ...what, "--subresource=status", "--type=merge", "-p", patch]);
     };
     await report("Delete");
     await becomes(
@@ -117,6 +117,13 @@ test("a deletion waits until the operator has applied that data is retained", as
       },
       { withinMs: 60_000 },
     );
+    // Deleting a shard's KVCluster deletes no data.
+    const shard = ["kvcluster", "store-s1", "-n", namespace];
+    const spec = "spec: {shardOf: {name: store, uid: a, number: 1}}";
+    const shardManifest = `${manifest.replace("store", "store-s1")}\n${spec}`;
+    await kubectl(["apply", "-n", namespace, "-f", "-"], shardManifest);
+    await report("Delete", shard);
+    await kubectl(["delete", ...shard]);
     await report("Retain");
     await kubectl(["delete", ...store]);
   } finally {
@@ -135,7 +142,10 @@ test("for all namespaces the operator reads Secrets by name and never lists them
     for (const foreign of ["nodes", "roles.rbac.authorization.k8s.io", "deployments.apps"]) {
       assert.equal(await mayDo(account, ["list", foreign], null), false, foreign);
     }
-    assert.equal(await mayDo(account, ["update", "kvclusters.kvcluster.io"], null), false);
+    assert.equal(
+      await mayDo(account, ["deletecollection", "kvclusters.kvcluster.io"], null),
+      false,
+    );
     assert.equal(await mayDo(account, ["create", "pods", "--subresource=exec"], watched), false);
   } finally {
     await helmDo("helm", "uninstall");

@@ -77,6 +77,7 @@ test("our defaulting fills in what the API server fills in", async () => {
     fullSpec,
     ...whole.map((name) => put(fullSpec, [name], undefined)),
     ...whole.filter((name) => isJsonObject(fullSpec[name])).map((name) => ({ [name]: {} })),
+    { sharding: { prefixes: [""] } },
     { storage: { retention: {} } },
     { storage: { retention: { whenScaled: "Retain" } }, raft: { heartbeatIntervalMs: 60 } },
     { monitoring: { serviceMonitor: {}, dashboard: { enabled: true } } },

@@ -16,7 +16,7 @@ import {
   type KVCluster,
 } from "../../../operator/src/model/index.ts";
 import { atApiServer } from "./api-server.test-kit.ts";
-import { fullSpec, put } from "./specs.test-kit.ts";
+import { fullSpec, put, shardedSpec } from "./specs.test-kit.ts";
 
 const server = atApiServer("monitors");
 
@@ -79,6 +79,7 @@ async function monitorsOf(cluster: KVCluster): Promise<readonly KubeObject[]> {
 const specs: Readonly<Record<string, Json>> = {
   plain: { monitoring: { dashboard: { enabled: true } } },
   full: put(fullSpec, ["monitoring", "prometheusRule", "enabled"], true),
+  sharded: put(shardedSpec, ["monitoring", "prometheusRule", "enabled"], true),
   stopped: { replicas: 0, monitoring: { dashboard: { enabled: true } } },
 };
 

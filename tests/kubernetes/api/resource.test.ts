@@ -56,16 +56,24 @@ const status = {
   ],
   recoveredFrom: "f".repeat(32),
   volumeGeneration: 2,
+  sharding: {
+    ready: "1/2",
+    mapVersion: 7,
+    shards: [{ number: 0, name: "shown", state: "Active", available: true, size: "9Mi" }],
+    move: { from: 0, to: 1, phase: "copying", percent: 40, summary: "0->1 40%" },
+    dryRun: { prefixes: [""], clients: [] },
+    unrestored: [1],
+  },
 } satisfies Required<KVClusterStatus>;
 
-test("`kubectl get kvc` shows Ready, Members, Leader, Version and Age", async () => {
+test("`kubectl get kvc` shows Ready, Members, Leader, Version, Shards, Move and Age", async () => {
   const { kube, namespace } = server();
   await server().create({ paused: true }, "shown");
   await kube.patch(`${server().pathOf("shown")}/status?fieldValidation=Strict`, { status });
   const table = await kube.kubectl(["get", "kvc", "-n", namespace]);
   const [header = "", row = ""] = table.split("\n").map((line) => line.replaceAll(/\s+/g, " "));
-  assert.equal(header.trim(), "NAME READY MEMBERS LEADER VERSION AGE");
-  assert.match(row, /^shown 3\/3 3 shown-1 0\.1\.0 \d+s/);
+  assert.equal(header.trim(), "NAME READY MEMBERS LEADER VERSION SHARDS MOVE AGE");
+  assert.match(row, /^shown 3\/3 3 shown-1 0\.1\.0 1\/2 0->1 40% \d+s/);
 });
 
 test("every field of status is kept, and only by the status subresource", async () => {

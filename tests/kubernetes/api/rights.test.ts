@@ -19,6 +19,7 @@ import {
   systemClock,
   TokenIssuer,
 } from "../../../operator/src/kube/index.ts";
+import { buildShard, isEdited, shardSpec } from "../../../operator/src/model/desired/shard.ts";
 import { type KubeAction, plan } from "../../../operator/src/model/index.ts";
 import {
   type KubePort,
@@ -332,6 +333,30 @@ test("so does a recovery, whose request can't be redirected", { timeout: 60_000 
   await act({ type: "supersedeClaim", ...claim });
   await assert.rejects(act(write), { code: "conflict" });
   await assert.rejects(act({ type: "supersedeClaim", ...claim, uid: "x" }), { code: "conflict" });
+});
+
+test("so does a shard's life, in which an edit is reverted", { timeout: 60_000 }, async () => {
+  const parent = await port.cluster(key, "fresh");
+  assert.ok(parent !== null);
+  const name = "store-s1";
+  const shardOf = { name: key.name, uid: parent.metadata.uid, number: 1, joined: false };
+  const spec = shardSpec(parent, { shardOf, bootstrap: {}, image: "localhost/kvcluster/none:0" });
+  const object = buildShard(parent, name, spec);
+  const looksEdited = async (): Promise<boolean> =>
+    isEdited((await port.cluster({ namespace, name }, "fresh")) ?? assert.fail("it's gone"));
+  await act({ type: "writeShard", object, uid: null });
+  assert.equal(await looksEdited(), false);
+  const edit = JSON.stringify({ spec: { podTemplate: { priorityClassName: "high" } } });
+  await kubectl(["patch", "kvc", name, "-n", namespace, "--type=merge", "-p", edit]);
+  assert.equal(await looksEdited(), true);
+  await act({ type: "writeShard", object, uid: await uidOf(`kvc/${name}`) });
+  assert.equal(await looksEdited(), false);
+  const budget = { apiVersion: "policy/v1", kind: "PodDisruptionBudget" };
+  await kubectl(["create", "pdb", name, "-n", namespace, "--selector=a=b", "--min-available=1"]);
+  for (const { apiVersion, kind } of [object, budget]) {
+    const metadata = { namespace, name, uid: await uidOf(`${kind}/${name}`) };
+    await act({ type: "deleteShardObject", object: { apiVersion, kind, metadata }, why: "test" });
+  }
 });
 
 test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, async () => {

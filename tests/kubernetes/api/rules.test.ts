@@ -11,7 +11,7 @@ import {
   rootStructure,
 } from "../../../operator/src/model/index.ts";
 import { atApiServer, type Response } from "./api-server.test-kit.ts";
-import { fullSpec, type Path, put, shownPath } from "./specs.test-kit.ts";
+import { fullSpec, type Path, put, shardedSpec, shardSpec, shownPath } from "./specs.test-kit.ts";
 
 const server = atApiServer("rules");
 
@@ -90,7 +90,13 @@ const tokens = ["settings", "auth"] as const;
 const variable = ["podTemplate", "env", 0] as const;
 const volume = ["podTemplate", "volumes", 0] as const;
 
+const prefixes = ["sharding", "prefixes"] as const;
+
 const cases: readonly Case[] = [
+  [["sharding"], { shards: 3 }, "prefixes needs an entry"],
+  [prefixes, ["users"], "must end with '/'", [...prefixes, 0]],
+  [prefixes, ["a/", "a/b/c/"], "a prefix within another would cut a partition"],
+  [prefixes, ["", "/registry/"], "a prefix within another would cut a partition"],
   ...nameCases([...backup, "persistentVolumeClaim", "claimName"]),
   [[...backup, "persistentVolumeClaim", "path"], "/a", "must be a path within the volume"],
   [[...backup, "persistentVolumeClaim", "path"], "../a", "must be a path within the volume"],
@@ -261,6 +267,10 @@ test("values that look odd and are legal are taken", async () => {
     [["auth", "policies"], []],
     [[...policy, "claims", "issuer"], "client-certificate"],
     [["replicas"], 4],
+    [prefixes, ["", "/", "/registry/", "ü/", "ü/ö/"]],
+    [prefixes, ["a/b/c/", "a/d/"]],
+    // The most that the rules can cost.
+    [prefixes, Array.from({ length: 32 }, (_, i) => `${i}/`.padStart(128, "a"))],
     [["tls"], { mode: "CertManager", issuerRef: { name: "company" } }],
     [["monitoring", "serviceMonitor", "interval"], "2m"],
     [["monitoring", "serviceMonitor", "interval"], "120s"],
@@ -319,6 +329,34 @@ test("a name that pods and Services could not bear is rejected", async () => {
   for (const name of ["a".repeat(52), "a", "peers", "store-1"]) {
     assert.equal((await server().tryCreate({}, name)).type, "accepted", name);
   }
+});
+
+test("a sharded store's name leaves room for the names of its shards", async () => {
+  const name = "a".repeat(48);
+  const says = "spec.sharding needs a name of at most 48";
+  assertRejected(await server().tryCreate(shardedSpec, `${name}a`), { field: "<nil>", says });
+  assert.equal((await server().tryCreate(shardedSpec, name)).type, "accepted");
+  const shardOf = { name, uid: "5f0c", number: 15 };
+  assert.equal((await server().tryCreate({ shardOf }, `${name}-s15`)).type, "accepted");
+});
+
+test("a shard is named after its parent, and stays that shard", async () => {
+  for (const name of ["s", "other-s1", "store-s", "store-s11", "store-s1-s1"]) {
+    const says = "only the operator sets spec.shardOf";
+    assertRejected(await server().tryCreate(shardSpec, name), { field: "<nil>", says });
+  }
+  assert.equal((await server().create(shardSpec, "store-s1")).type, "accepted");
+  const edits: readonly (readonly [JsonObject, string, string])[] = [
+    [{ shardOf: null }, "spec", "shardOf can't be added or removed"],
+    [{ sharding: { prefixes: [""] } }, "spec", "a shard can't have shards"],
+    [{ shardOf: { number: 2 } }, "spec.shardOf", "name and number are immutable"],
+    [{ shardOf: { name: "Upper" } }, "spec.shardOf.name", "must be the name of an object"],
+  ];
+  for (const [spec, field, says] of edits) {
+    assertRejected(await server().tryPatch("store-s1", { spec }), { field, says });
+  }
+  const adopted = await server().tryPatch("store-s1", { spec: { shardOf: { uid: "new" } } });
+  assert.equal(adopted.type, "accepted");
 });
 
 test("a size can be corrected: the operator knows what the volumes have", async () => {

@@ -210,6 +210,24 @@ export const webRestoreSpec: Json = put(
   { rotateEvery: "2160h", deleteOldKeysAfter: "8760h" },
 );
 
+export const shardedSpec: JsonObject = {
+  ...fullSpec,
+  sharding: { shards: 3, prefixes: ["users/"], balance: false, retainSeconds: 60 },
+};
+
+/** The spec of the KVCluster store-s1. */
+export const shardSpec: JsonObject = {
+  paused: true,
+  shardOf: {
+    name: "store",
+    uid: "5f0c",
+    number: 1,
+    joined: true,
+    restoreTime: "2026-11-22T10:00:00Z",
+    restartedAt: "2026-11-22T10:00:00Z",
+  },
+};
+
 /** What is at `path`. */
 export function at(value: Json, path: Path): Json | undefined {
   const [step, ...rest] = path;

@@ -1,7 +1,14 @@
 /** The alerts of one KVCluster: on consensus, storage, keys, the audit log and shards. */
 import type { KVCluster } from "../../api/types.ts";
 import type { Alert } from "./alert.ts";
-import { type Series, seriesOf, titleOf } from "./series.ts";
+import {
+  joinedSeriesOf,
+  joinedShards,
+  type Series,
+  seriesOf,
+  titleOf,
+  withUniformShard,
+} from "./series.ts";
 
 /** Each shard has its own leader and quorum. An unsharded store's series lack the label. */
 const SHARD = "{{ with $labels.shard }} (shard {{ . }}){{ end }}";
@@ -21,24 +28,34 @@ function voters(of: Series): string {
 /** Only for a cluster with a ServiceMonitor of ours: without metrics, it would fire forever. */
 export const ABSENCE_ALERT = "KVClusterAbsent";
 
-function leaderAlerts(cluster: KVCluster): Alert[] {
+/** The other shards must not hide one that isn't scraped. */
+function absence(cluster: KVCluster): string {
   const of = seriesOf(cluster);
+  const scraped = `${of("up")} == 1`;
+  const shards = joinedShards(cluster);
+  if (shards.length < 2) return `absent(${scraped})`;
+  const each = shards.map((number) => `absent(${of("kvcluster_ready", `shard="${number}"`)})`);
+  return `absent(${scraped}) or ((${each.join(" or ")}) and on () ${scraped})`;
+}
+
+function leaderAlerts(cluster: KVCluster): Alert[] {
+  const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
   return [
     {
       name: ABSENCE_ALERT,
       severity: "critical",
-      expression: `absent(${of("up")} == 1)`,
+      expression: absence(cluster),
       after: "5m",
-      summary: `Prometheus can't scrape any node of ${title}.`,
+      summary: `Prometheus can't scrape any node of ${title}${SHARD}.`,
       description:
         "Either all nodes are down or the scrape configuration is wrong. Meanwhile, no other " +
-        "alert of this KVCluster can fire.",
+        "alert about them can fire.",
     },
     {
       name: "KVClusterNoLeader",
       severity: "critical",
-      expression: `max by (shard) (${of("kvcluster_has_leader")}) == 0`,
+      expression: `max by (shard) (${withUniformShard(cluster, of("kvcluster_has_leader"))}) == 0`,
       after: "1m",
       summary: `${title}${SHARD} has no leader. Writes and linearizable reads fail.`,
       description: "No node knows a leader. Usually, a majority of the voters is down.",
@@ -57,7 +74,7 @@ function leaderAlerts(cluster: KVCluster): Alert[] {
 }
 
 function quorumAlert(cluster: KVCluster): Alert {
-  const of = seriesOf(cluster);
+  const of: Series = (...args) => withUniformShard(cluster, joinedSeriesOf(cluster)(...args));
   const few = `${servingVoters(of)} < ${voters(of)}`;
   const none = `${servingVoters(of)} <= floor(${voters(of)} / 2) + 1`;
   return {
@@ -74,7 +91,7 @@ function quorumAlert(cluster: KVCluster): Alert {
 
 /** The leader's view; the lag of a member that does not respond at all says nothing new. */
 function memberAlerts(cluster: KVCluster): Alert[] {
-  const of = seriesOf(cluster);
+  const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
   const undecided = of("kvcluster_corruption_checks_undecided_total");
   const lagMax = Math.max(1000, Math.floor(cluster.spec.raft.snapshotCatchupEntries / 2));
@@ -135,7 +152,7 @@ export function consensusAlerts(cluster: KVCluster): readonly Alert[] {
 }
 
 function diskAlerts(cluster: KVCluster): Alert[] {
-  const of = seriesOf(cluster);
+  const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
   const free = of("kvcluster_disk_free_bytes");
   const share = `${free} / ${of("kvcluster_disk_size_bytes")}`;
@@ -164,11 +181,11 @@ function diskAlerts(cluster: KVCluster): Alert[] {
 }
 
 function p99(buckets: string): string {
-  return `histogram_quantile(0.99, sum by (pod, le) (rate(${buckets}[5m])))`;
+  return `histogram_quantile(0.99, sum by (shard, pod, le) (rate(${buckets}[5m])))`;
 }
 
 function latencyAlerts(cluster: KVCluster): Alert[] {
-  const of = seriesOf(cluster);
+  const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
   const routes = "/v1/(kv|batch).*|/etcdserverpb.KV/(Put|DeleteRange|Txn)";
   const writes = `method=~"PUT|DELETE|POST",route=~"${routes}"`;
@@ -209,7 +226,7 @@ export function storageAlerts(cluster: KVCluster): readonly Alert[] {
 }
 
 export function keyAlerts(cluster: KVCluster): readonly Alert[] {
-  const of = seriesOf(cluster);
+  const of = joinedSeriesOf(cluster);
   const notBefore = of("kvcluster_certificate_not_before_timestamp_seconds");
   const notAfter = of("kvcluster_certificate_not_after_timestamp_seconds");
   const title = titleOf(cluster);
@@ -265,7 +282,7 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
 }
 
 export function auditAlerts(cluster: KVCluster): readonly Alert[] {
-  const of = seriesOf(cluster);
+  const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
   return [
     {
@@ -290,7 +307,7 @@ export function auditAlerts(cluster: KVCluster): readonly Alert[] {
 }
 
 export function shardAlerts(cluster: KVCluster): readonly Alert[] {
-  const of = seriesOf(cluster);
+  const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
   // A node that is cut off sees every shard as down, but it gets no requests.
   const available = `${of("kvcluster_shard_available")} and on (pod) ${of("kvcluster_ready")} == 1`;

@@ -5,8 +5,16 @@ import type { JsonObject } from "../../api/json.ts";
 import type { KVCluster } from "../../api/types.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import { childNames } from "../../names.ts";
+import { hasSharding } from "../../store.ts";
 import { childMetadata } from "../metadata.ts";
-import { type Series, seriesOf, titleOf } from "./series.ts";
+import {
+  joinedSeriesOf,
+  type Series,
+  seriesOf,
+  shardSeriesOf,
+  titleOf,
+  withUniformShard,
+} from "./series.ts";
 
 export interface Query {
   readonly expression: string;
@@ -64,21 +72,52 @@ function perPeer(expression: string): Query {
   return { expression, legend: "{{peer}}" };
 }
 
-function health(of: Series): Row {
+function perShard(expression: string): Query {
+  return { expression, legend: "shard {{shard}}" };
+}
+
+function health(cluster: KVCluster, of: Series): Row {
+  // Every node of a shard reports the same number.
+  const total = (series: string): string =>
+    `sum(max by (shard) (${withUniformShard(cluster, series)}))`;
   return {
     title: "Health",
     panels: [
       metric("Ready nodes", "Nodes that serve linearizable reads.", [
         { expression: `sum(${of("kvcluster_ready")})`, legend: "ready" },
       ]),
-      metric("Voters", "Voters in the current configuration. A majority must be up.", [
-        { expression: `max(${of("kvcluster_members", 'role="voter"')})`, legend: "voters" },
+      metric("Voters", "Number of voters. A majority of each shard must be up.", [
+        { expression: total(of("kvcluster_members", 'role="voter"')), legend: "voters" },
       ]),
-      metric("Leader", "Name of the current leader.", [
+      metric("Leader", "The current leader of each shard.", [
         perPod(`${of("kvcluster_is_leader")} == 1`),
       ]),
-      metric("Keys", "Number of keys.", [
-        { expression: `max(${of("kvcluster_keys")})`, legend: "keys" },
+      metric("Keys", "Number of keys. Those that are moving to another shard count twice.", [
+        { expression: total(of("kvcluster_keys")), legend: "keys" },
+      ]),
+    ],
+  };
+}
+
+/** @param all ignores the selected shards, because other shards report on them */
+function shards(of: Series, all: Series): Row {
+  const reports = all("kvcluster_shard_available", 'target=~"$shard"');
+  const available = `${reports} and on (pod) ${all("kvcluster_ready")} == 1`;
+  return {
+    title: "Shards and moves",
+    panels: [
+      count("Available shards", "0 if a ready node rejects requests for the shard.", [
+        { expression: `min by (target) (${available})`, legend: "shard {{target}}" },
+      ]),
+      count("Keys by shard", "Number of keys.", [
+        perShard(`max by (shard) (${of("kvcluster_keys")})`),
+      ]),
+      count("Proposals by shard", "Accepted proposals per second.", [
+        perShard(`sum by (shard) (${rate(of("kvcluster_proposals_accepted_total"))})`),
+      ]),
+      bytes("Running move", "Estimated size of the moving range, and how much is copied.", [
+        { expression: `max(${all("kvcluster_shard_move_size_bytes")})`, legend: "size" },
+        { expression: `max(${all("kvcluster_shard_move_copied_bytes")})`, legend: "copied" },
       ]),
     ],
   };
@@ -202,8 +241,18 @@ function processes(of: Series): Row {
   };
 }
 
-function dashboardRows(of: Series): readonly Row[] {
-  return [health(of), requests(of), leases(of), consensus(of), storage(of), processes(of)];
+function dashboardRows(cluster: KVCluster): readonly Row[] {
+  const of = hasSharding(cluster) ? shardSeriesOf(cluster, "$shard") : seriesOf(cluster);
+  return [
+    health(cluster, of),
+    ...(hasSharding(cluster) ? [shards(of, joinedSeriesOf(cluster))] : []),
+    requests(of),
+    // Leases live on shard 0. The other shards count their copies.
+    leases(shardSeriesOf(cluster, "|0")),
+    consensus(of),
+    storage(of),
+    processes(of),
+  ];
 }
 
 /** The label that Grafana's sidecar looks for by default. */
@@ -250,11 +299,31 @@ function layOutRow(row: Row, y: number): { readonly panels: JsonObject[]; readon
   return { panels: [title, ...panels], below: y + 1 + h };
 }
 
+const REFRESH_WITH_TIME_RANGE = 2;
+const SORT_BY_NUMBER = 3;
+
+function shardSelector(cluster: KVCluster): JsonObject {
+  return {
+    name: "shard",
+    label: "Shard",
+    type: "query",
+    datasource,
+    query: `label_values(${seriesOf(cluster)("kvcluster_ready")}, shard)`,
+    refresh: REFRESH_WITH_TIME_RANGE,
+    sort: SORT_BY_NUMBER,
+    multi: true,
+    includeAll: true,
+    // It also matches the series from before sharding was turned on.
+    allValue: ".*",
+    current: { text: "All", value: "$__all" },
+  };
+}
+
 /** The dashboard itself, as Grafana imports it. */
 export function grafanaDashboard(cluster: KVCluster): JsonObject {
   const panels: JsonObject[] = [];
   let y = 0;
-  for (const row of dashboardRows(seriesOf(cluster))) {
+  for (const row of dashboardRows(cluster)) {
     const placed = layOutRow(row, y);
     panels.push(...placed.panels);
     y = placed.below;
@@ -268,7 +337,10 @@ export function grafanaDashboard(cluster: KVCluster): JsonObject {
     refresh: "30s",
     time: { from: "now-1h", to: "now" },
     templating: {
-      list: [{ name: "datasource", label: "Data source", type: "datasource", query: "prometheus" }],
+      list: [
+        { name: "datasource", label: "Data source", type: "datasource", query: "prometheus" },
+        ...(hasSharding(cluster) ? [shardSelector(cluster)] : []),
+      ],
     },
     panels: panels.map((panel, i) => ({ id: i + 1, ...panel })),
   };

@@ -16,7 +16,7 @@ import { buildPrometheusRule, clusterAlerts, clusterRuleGroups } from "./prometh
 import { buildServiceMonitor } from "./service-monitor.ts";
 
 const root = join(import.meta.dirname, "../../../../..");
-const cluster = clusterWith();
+const cluster = clusterWith({ sharding: { prefixes: ["users/"] } });
 const ownAlerts = Object.values(clusterAlerts(cluster)).flat();
 const alerts = [...ownAlerts, ...operatorAlerts];
 
@@ -50,7 +50,7 @@ test("alerts ask only for metrics and labels that nodes and operator export", ()
     assert.ok(metrics.length > 0 || name === "KVClusterAbsent", name);
     for (const metric of metrics) assert.ok(known.has(metric), `${name}: ${metric}`);
     for (const [metric, labels] of matchersIn(expression)) {
-      const own = [...(known.get(metric) ?? []), "namespace", "kvcluster"];
+      const own = [...(known.get(metric) ?? []), "namespace", "kvcluster", "shard"];
       for (const label of labels) assert.ok(own.includes(label), `${name}: ${metric} ${label}`);
     }
   }
@@ -127,6 +127,13 @@ test("the dashboard asks only for metrics that nodes export, and for one KVClust
   const asked = series(dashboard);
   assert.ok(asked.length >= 20);
   for (const metric of asked) assert.ok(known.has(metric), metric);
+});
+
+test("only a sharded store's dashboard has a shard selector and a row for moves", () => {
+  for (const part of ['"name":"shard"', "$shard", "Shards and moves"]) {
+    assert.ok(JSON.stringify(grafanaDashboard(cluster)).includes(part), part);
+    assert.ok(!JSON.stringify(grafanaDashboard(clusterWith())).includes(part), part);
+  }
 });
 
 test("no two panels of the dashboard overlap, and each fits the grid", () => {

@@ -1,5 +1,6 @@
 /** PromQL selectors for the series of one KVCluster. */
 import type { KVCluster } from "../../api/types.ts";
+import { hasSharding } from "../../store.ts";
 
 /** Label that the ServiceMonitor gives every series: the KVCluster's name. */
 export const CLUSTER_SERIES_LABEL = "kvcluster";
@@ -13,6 +14,31 @@ export function seriesOf({ metadata }: KVCluster): Series {
     const own = `namespace="${metadata.namespace}",${CLUSTER_SERIES_LABEL}="${metadata.name}"`;
     return `${metric}{${own}${matchers === "" ? "" : `,${matchers}`}}`;
   };
+}
+
+/** @param pattern matches the label `shard`, which is empty on `up` and on an unsharded node */
+export function shardSeriesOf(cluster: KVCluster, pattern: string): Series {
+  return (metric, matchers = "") =>
+    seriesOf(cluster)(metric, `shard=~"${pattern}"${matchers === "" ? "" : `,${matchers}`}`);
+}
+
+/** The numbers of the shards that are part of the store. */
+export function joinedShards({ status }: KVCluster): readonly number[] {
+  const shards = status?.sharding?.shards;
+  const joined = shards?.filter(({ state }) => state !== "Starting" && state !== "Removing");
+  return joined?.map(({ number }) => number) ?? [0];
+}
+
+/** The series that alerts use. A shard that is starting or has left serves no client. */
+export function joinedSeriesOf(cluster: KVCluster): Series {
+  if (!hasSharding(cluster)) return seriesOf(cluster);
+  return shardSeriesOf(cluster, ["", ...joinedShards(cluster)].join("|"));
+}
+
+/** While sharding is turned on or off, only some nodes of shard 0 have the label. */
+export function withUniformShard(cluster: KVCluster, series: string): string {
+  const [from, to] = hasSharding(cluster) ? ["", "0"] : ["0", ""];
+  return `label_replace(${series}, "shard", "${to}", "shard", "${from}")`;
 }
 
 /** `NAMESPACE/NAME`, for people. */
