@@ -17,7 +17,8 @@ async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<
   const map = { ...shard.state.map, version: 2, move, goal, cancelReason };
   shard.step({ type: "configure", shard: 0, map });
   shard.step({ type: "cancel", move: move.id });
-  const home = { position: shard, step: async (step: ShardStep) => shard.step(step) };
+  const step = async (one: ShardStep) => shard.step(one);
+  const home = { ...map.shards[0], position: shard, step };
   const setup = { runtime: { monotonicMs: () => 0 }, log: { info: () => undefined } };
   const topology = { map, home, shards: [home] } as unknown as Topology;
   assert.ok(await new Coordinator(setup as unknown as ShardsSetup, topology).step());
