@@ -270,7 +270,7 @@ async function readRestore({ kubectl, cluster, found }: Recovery, name: string):
   if (isNew && (!own.isJoined || (own.isAvailable && own.hasReadyPod))) return restore;
   const advice = adviceFor(otherShardsOf(shards, cluster));
   if (advice.length > 0) {
-    const text = `${cluster.name} is recovered, and rejoins the store once every shard has a leader`;
+    const text = `${cluster.name} is recovered, and rejoins the store once all shards have leaders`;
     throw new Error([text, ...advice].join("\n"));
   }
   const message = `waiting for shard ${cluster.shard} to rejoin the store`;
