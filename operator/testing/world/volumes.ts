@@ -27,7 +27,8 @@ export interface SimClaim {
   capacity: string | null;
   /** The KVCluster owns it, so it's deleted with the KVCluster. */
   isOwned: boolean;
-  readonly isForRestore: boolean;
+  /** The current KVCluster, or the current parent, has created it for a restore. */
+  isForRestore: boolean;
   readonly generation: number;
   isSuperseded?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;

@@ -169,6 +169,9 @@ export class World {
 
   create(spec: Partial<KVClusterSpec> = {}, given: object = {}): void {
     this.#clustersCreated += 1;
+    for (const { kubernetes } of this.parent === null ? this.shards : []) {
+      for (const claim of kubernetes.claims) claim.isForRestore = false;
+    }
     const cluster = makeCluster(spec);
     const uid = `uid-${this.name}-${this.#clustersCreated}`;
     this.#save({ ...cluster, metadata: { ...cluster.metadata, ...given, uid } });
