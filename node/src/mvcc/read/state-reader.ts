@@ -264,8 +264,18 @@ export class EngineReader implements StateReader {
       const views = this.#views.visible;
       const { compactRevision } = views.readStats();
       if (compactRevision <= record.modRevision) throw views.lostValue(record.modRevision);
-      return this.getMany([keys[at] ?? EMPTY])[0];
+      return this.#readAgain(keys[at] ?? EMPTY, record);
     });
+  }
+
+  /** No compaction deletes a current value, so that of an unchanged record must be there. */
+  #readAgain(key: Uint8Array, { modRevision }: StoredRecord): KvRecord | undefined {
+    const stored = currentKey(key);
+    const record = this.#decode(stored, this.#engine.getMany([stored])[0]);
+    if (record?.modRevision !== modRevision) return this.#completeMany([key], [record])[0];
+    const [found] = attachValues(this.#engine, [{ key, record }]);
+    if (found === undefined) throw this.#views.visible.lostValue(modRevision);
+    return found;
   }
 
   #decode(key: Uint8Array, value: Uint8Array | undefined): StoredRecord | undefined {
