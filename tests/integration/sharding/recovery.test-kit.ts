@@ -48,8 +48,9 @@ export async function recover(store: ShardedStore, via = 0): Promise<ShardsRespo
 /** Waits until every node lists all keys, and checks that they agree. */
 export async function contentsOf(store: ShardedStore): Promise<Record<string, string>> {
   const list = async (via: number): Promise<Record<string, string>> => {
-    const entries = await Array.fromAsync(store.via(via).list({}));
-    return Object.fromEntries(entries.map((entry) => [entry.keyText(), entry.text()]));
+    const contents: Record<string, string> = {};
+    for await (const entry of store.via(via).list({})) contents[entry.keyText()] = entry.text();
+    return contents;
   };
   const [first = {}, ...others] = await Promise.all(
     store.shards.map((_, via) => eventually(`shard ${via} serves all keys`, () => list(via))),
