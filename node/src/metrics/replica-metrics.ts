@@ -237,7 +237,7 @@ const rotationMetrics: readonly PulledMetric[] = [
 const healthMetrics: readonly PulledMetric[] = [
   boolean(
     "kvcluster_ready",
-    "1 if this node can serve linearizable reads. Same as /readyz.",
+    "1 if this node can serve linearizable reads. Unlike /readyz, also outside the shard map.",
     ({ replica, phase }) => flag(phase === "serving" && replica?.ready === true),
   ),
   boolean(
