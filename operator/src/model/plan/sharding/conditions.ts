@@ -116,7 +116,8 @@ function describeWork(shard: ShardFact): string {
 function describeChange({ map, wanted }: ShardingFacts, shard: ShardFact): string | null {
   switch (shard.state) {
     case "Starting":
-      return describeWork(shard);
+      // Only the map tells another cluster's claims from those that this store has retained.
+      return map === null && shard.conflict !== null ? null : describeWork(shard);
     case "Filling":
       return "receiving its share of the keys";
     case "Active":

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { findShardProblems, findShardProgress } from "./conditions.ts";
+import type { ShardingFacts } from "./facts.ts";
+
+test("without the map, no condition advises deleting claims that may be the store's", () => {
+  const objects = { cluster: null, children: [], pods: [], claims: [] };
+  const conflict = "delete pvc/data-demo-s1-0 to add this shard";
+  const shard = { ...objects, number: 1, name: "demo-s1", state: "Starting", conflict } as const;
+  const sharding: ShardingFacts = {
+    wanted: 2,
+    reported: null,
+    map: null,
+    shards: [shard],
+    unrestored: [],
+  };
+  const reports = JSON.stringify([findShardProgress(sharding, 3), findShardProblems(sharding)]);
+  assert.match(reports, /confirm the shard map/);
+  assert.doesNotMatch(reports, /delete/);
+});
