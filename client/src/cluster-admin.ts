@@ -4,6 +4,7 @@ import type {
   AccessRules,
   AddMemberBody,
   AddMemberResponse,
+  BackupStatus,
   ChangeResponse,
   Claims,
   ClusterHistory,
@@ -34,6 +35,7 @@ import {
   decodeAccess,
   decodeAccessRules,
   decodeAddMember,
+  decodeBackupStatus,
   decodeChange,
   decodeClusterHistory,
   decodeClusterSecurity,
@@ -367,6 +369,49 @@ export class ClusterAdmin {
     return decodeShards(
       await this.#send("DELETE", { path: "/v1/shards/move", body: null }, options),
     );
+  }
+
+  /**
+   * Returns the state of continuous backups: the restorable periods, and each shard's lag.
+   *
+   * @example
+   * console.log((await client.admin.backupStatus()).periods);
+   */
+  async backupStatus(options: CallOptions = {}): Promise<BackupStatus> {
+    const call = { kind: "read", method: "GET", path: "/v1/backup" } as const;
+    return decodeBackupStatus(await this.#requester.send(call, options));
+  }
+
+  /**
+   * Requests a full backup of every shard. It has ended when `runningFull` is null again.
+   *
+   * @throws BACKUP_DISABLED if the nodes have no archive.
+   * @example
+   * await client.admin.startFullBackup();
+   */
+  async startFullBackup(options: CallOptions = {}): Promise<BackupStatus> {
+    return decodeBackupStatus(await this.#post("/v1/backup/full", null, options));
+  }
+
+  /**
+   * Makes the whole store read-only, so that a standby can take over without losing a write.
+   * Writes then fail with DEMOTED.
+   *
+   * @example
+   * await client.admin.demoteCluster();
+   */
+  async demoteCluster(options: CallOptions = {}): Promise<BackupStatus> {
+    return decodeBackupStatus(await this.#post("/v1/backup/demote", null, options));
+  }
+
+  /**
+   * Undoes `demoteCluster`: the store accepts writes again.
+   *
+   * @example
+   * await client.admin.promoteCluster();
+   */
+  async promoteCluster(options: CallOptions = {}): Promise<BackupStatus> {
+    return decodeBackupStatus(await this.#post("/v1/backup/promote", null, options));
   }
 
   #post(path: string, body: object | null, options: ShardOptions): Promise<HttpResponse> {

@@ -1,11 +1,18 @@
 /** Exports of @kvcluster/client: what other packages may use is exported here by name. */
 
 export type {
+  BackupProblem,
+  BackupStatus,
+  FullBackupSummary,
   KeyBounds,
   KeyLocation,
   MoveRequest,
   MoveStatus,
+  RestorablePeriod,
+  RestorePoint,
+  RestoreTestSummary,
   ShardAddress,
+  ShardBackupStatus,
   ShardingRequest,
   ShardRange,
   ShardStatus,

@@ -8,7 +8,9 @@ import {
   accessResponseSchema,
   accessRulesSchema,
   addMemberResponseSchema,
+  type BackupStatus,
   type BatchResponse,
+  backupStatusSchema,
   batchResponseSchema,
   type ChangeResponse,
   type ClusterHistory,
@@ -153,6 +155,10 @@ export const decodeAccessRules: Decode<AccessRules> = documentOf(accessRulesSche
 export const decodeClusterHistory: Decode<ClusterHistory> = documentOf(
   clusterHistorySchema,
   "ClusterHistory",
+);
+export const decodeBackupStatus: Decode<BackupStatus> = documentOf(
+  backupStatusSchema,
+  "BackupStatus",
 );
 export const decodeShards: Decode<ShardsResponse> = documentOf(shardsResponseSchema, "shards");
 export const decodeKeyLocation: Decode<KeyLocation> = documentOf(keyLocationSchema, "KeyLocation");
