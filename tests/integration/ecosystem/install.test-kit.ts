@@ -1,7 +1,15 @@
 /** Installs the programs of this suite. All but Debian's go to the user's cache directory. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -18,13 +26,19 @@ function run([command = "", ...args]: readonly string[], cwd = "/"): void {
 
 /** Runs a command in a new directory with these files, unless it has succeeded before. */
 function installOnce(command: readonly string[], files: Record<string, string> = {}): string {
-  const directory = join(cache, hash("sha256", JSON.stringify([command, files])).slice(0, 16));
-  if (existsSync(join(directory, "installed"))) return directory;
-  rmSync(directory, { recursive: true, force: true });
-  mkdirSync(directory, { recursive: true });
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
-  run(command, directory);
-  writeFileSync(join(directory, "installed"), "");
+  const directory = join(cache, hash("sha256", JSON.stringify([command, files])).slice(0, 12));
+  if (existsSync(directory)) return directory;
+  mkdirSync(cache, { recursive: true });
+  // Test files run in parallel. Each installs its own copy, and the first to finish links to it.
+  const own = mkdtempSync(`${directory}-`);
+  try {
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(own, name), text);
+    run(command, own);
+    symlinkSync(own, directory);
+  } catch (error) {
+    rmSync(own, { recursive: true, force: true });
+    if (!existsSync(directory)) throw error;
+  }
   return directory;
 }
 

@@ -1,0 +1,74 @@
+/** The options of the SDK's client, and the mounted files that they depend on. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { rootCertificates } from "node:tls";
+import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import { ArchiveError } from "../../archive/index.ts";
+import type { StoreLimits } from "./limits.ts";
+import { fieldOf } from "./store-error.ts";
+import type { S3Location } from "./store-url.ts";
+
+/** Shorter than the time after which servers and NAT gateways drop an idle connection. */
+const IDLE_SOCKET_MS = 8000;
+
+export interface S3Files {
+  readonly ca?: string;
+  readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string };
+}
+
+function readText(path: string, isOptional = false): string {
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8").trim();
+  } catch (cause) {
+    const code = fieldOf(cause, "code");
+    if (isOptional && code === "ENOENT") return "";
+    throw new ArchiveError(code, `can't read ${path}`, { cause });
+  }
+  if (text === "" && !isOptional) throw new ArchiveError("ENODATA", `${path} is empty`);
+  return text;
+}
+
+export function readS3Files({ caFile, credentialsDirectory: directory }: S3Location): S3Files {
+  const trust = caFile === null ? {} : { ca: readText(caFile) };
+  if (directory === null) return trust;
+  const sessionToken = readText(join(directory, "AWS_SESSION_TOKEN"), true);
+  const credentials = {
+    accessKeyId: readText(join(directory, "AWS_ACCESS_KEY_ID")),
+    secretAccessKey: readText(join(directory, "AWS_SECRET_ACCESS_KEY")),
+    ...(sessionToken !== "" && { sessionToken }),
+  };
+  return { ...trust, credentials };
+}
+
+export function s3Config(
+  { endpoint, region, pathStyle }: S3Location,
+  { ca, credentials }: S3Files,
+  { idleMsMax, requestMsMax }: StoreLimits,
+): S3ClientConfig & { readonly clientConfig: S3ClientConfig } {
+  const { AWS_REGION, AWS_DEFAULT_REGION, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
+  const knownRegion = region || AWS_REGION || AWS_DEFAULT_REGION;
+  const agent = { keepAlive: true, timeout: IDLE_SOCKET_MS };
+  return {
+    ...(endpoint !== null && { endpoint }),
+    ...(credentials !== undefined && { credentials }),
+    region: knownRegion || "us-east-1",
+    followRegionRedirects: !knownRegion,
+    forcePathStyle: pathStyle ?? Boolean(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL),
+    // Servers disagree about the newer checksums, but all of them check Content-MD5.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    expectContinueHeader: false,
+    maxAttempts: 3,
+    retryMode: "standard",
+    requestHandler: { httpAgent: agent, httpsAgent: { ...agent, ca }, socketTimeout: requestMsMax },
+    // For STS. All calls share one lookup of the credentials, which no signal can abort.
+    clientConfig: {
+      requestHandler: {
+        connectionTimeout: idleMsMax / 2,
+        socketTimeout: idleMsMax / 2,
+        httpsAgent: ca === undefined ? {} : { ca: [ca, ...rootCertificates] },
+      },
+    },
+  };
+}
