@@ -18,6 +18,7 @@ const entries = {
   client: ["index.ts"],
   cli: ["kv.ts"],
   node: [
+    "bin/backup-tool.ts",
     "bin/main.ts",
     "bin/pre-stop.ts",
     "bin/snapshot-tool.ts",
@@ -94,7 +95,7 @@ export async function bundle(workspace: Workspace, directory: string): Promise<M
   return (await bundleFiles(files, directory, options[workspace])).metafile;
 }
 
-const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
+export const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
 
 /** Unlike the rest, the client and `kv` also run on the Node that machines come with. */
 export const forClient: BuildOptions = {

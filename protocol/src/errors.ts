@@ -456,6 +456,20 @@ const serverErrors = {
       "Finish `kv copy-etcd` or `kv snapshot import-etcd`. If the command was interrupted, run " +
       "it again, or end the import with `kv copy-etcd --abandon`.",
   },
+  DEMOTED: {
+    status: 409,
+    title: "The store is read-only",
+    retryable: false,
+    meaning: "The store was demoted, so that a standby can take over. It still serves reads.",
+    action: "Send writes to the new primary. If there is none, `kv promote` undoes the demotion.",
+  },
+  BACKUP_DISABLED: {
+    status: 409,
+    title: "Continuous backups are off",
+    retryable: false,
+    meaning: "The store has no archive to write a full backup to.",
+    action: "Set `spec.backup`, or `backup.url` on all nodes. `kv snapshot save` needs no archive.",
+  },
   SHARDING_INVALID: {
     status: 400,
     title: "Invalid prefixes, shard or move",

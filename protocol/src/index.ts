@@ -25,6 +25,23 @@ export {
   type Verb,
   verbs,
 } from "./access.ts";
+export {
+  type ArchivedChange,
+  type BackupProblem,
+  type BackupProgress,
+  type BackupStatus,
+  backupStatusSchema,
+  describePoint,
+  type FullBackupSummary,
+  type RestorablePeriod,
+  type RestorePlan,
+  type RestorePoint,
+  type RestoreTarget,
+  type RestoreTestSummary,
+  type ShardBackupStatus,
+  shardBackupStatusSchema,
+  type TimelineSummary,
+} from "./archive.ts";
 export { ARRIVAL_BEAT_MS, ArrivalClock, QUEUED_MS_MAX } from "./arrival-clock.ts";
 export {
   type AuditLineType,

@@ -109,6 +109,7 @@ export interface Alarm {
    * - `DISK_LOW`: the disk is filling up, and clients that write a lot are rejected.
    * - `AUDIT_LOG_BLOCKED`: the audit log can't be written, so audited requests are rejected.
    * - `IMPORT_IN_PROGRESS`: an import from etcd is unfinished, so other writes are rejected.
+   * - `DEMOTED`: the store is read-only, so that a standby can take over.
    * - `WRITES_FAILING`: writes keep timing out or are rejected, for any reason.
    */
   readonly code:
@@ -116,6 +117,7 @@ export interface Alarm {
     | "DISK_LOW"
     | "AUDIT_LOG_BLOCKED"
     | "IMPORT_IN_PROGRESS"
+    | "DEMOTED"
     | "WRITES_FAILING";
   /** The effect and the remedy. Doesn't change while the alarm lasts. */
   readonly message: string;
@@ -127,6 +129,7 @@ const alarmsField = Type.Array(
       Type.Literal("DISK_LOW"),
       Type.Literal("AUDIT_LOG_BLOCKED"),
       Type.Literal("IMPORT_IN_PROGRESS"),
+      Type.Literal("DEMOTED"),
       Type.Literal("WRITES_FAILING"),
     ]),
     message: Type.String(),

@@ -36,12 +36,13 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/kv": below.l0,
   "node/replica": below.l1,
   "node/shards": below.l2,
+  "node/archive": [...below.l2, "node/shards"],
   "node/mvcc": below.l2,
-  "node/storage": [...below.l2, "node/mvcc", "node/native"],
+  "node/storage": [...below.l2, "node/mvcc", "node/native", "node/archive"],
   "node/transport": [...below.l2, "node/tls", "node/shards"],
   "node/crypto": [...below.l2, "node/native"],
   "node/config": below.l2,
-  "node/service": [...below.l2, "node/config", "node/shards"],
+  "node/service": [...below.l2, "node/config", "node/shards", "node/archive"],
   "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
   // No node and no encryption: an API can't get around the service.
   "node/api/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
@@ -56,7 +57,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...below.l2,
     ...["node/storage", "node/transport", "node/crypto", "node/config"],
     ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
-    ...["node/api/rpc", "node/metrics", "node/native", "node/shards"],
+    ...["node/api/rpc", "node/metrics", "node/native", "node/shards", "node/archive"],
   ],
   client: ["protocol"],
   cli: ["certificates", "client", "protocol"],
@@ -78,7 +79,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 };
 
 const PURE: ReadonlySet<string> = new Set([
-  ...["node/codec", "node/raft", "node/kv", "node/replica", "node/shards"],
+  ...["node/codec", "node/raft", "node/kv", "node/replica", "node/shards", "node/archive"],
   ...["operator/model", "operator/reconcile"],
 ]);
 /** The schema of the resource is made with it; it reads nothing of the world. */

@@ -13,15 +13,25 @@ export interface ShardFlags {
 /** @returns null for an unsharded restore, or a message if the flags are wrong */
 export function readShardChoice(
   { shards, time }: ShardFlags,
-  { name, advertise, sharding: { shard } }: Config,
+  config: Config,
   nowMs: number,
 ): ShardChoice | null | string {
+  const { shard } = config.sharding;
   if (shards === null && time === null && shard <= 0) return null;
   if (shards === null || time === null || shard < 0)
     return "restoring a shard needs --shards, --restore-time and the setting sharding.shard";
   const timeMs = /^\d{4}-.*T.*Z$/.test(time) ? Date.parse(time) : Number.NaN;
   if (!(nowMs - timeMs >= AGE_MS.min && nowMs - timeMs <= AGE_MS.max))
     return `--restore-time must be within the last day, like ${new Date(nowMs).toISOString()}`;
+  const firstMembers = readFirstMembers(shards, config);
+  return typeof firstMembers === "string" ? firstMembers : { shard, firstMembers, timeMs };
+}
+
+/** Parses `--shards`. @returns a message if it's wrong */
+export function readFirstMembers(
+  shards: string,
+  { name, advertise, sharding: { shard } }: Config,
+): ShardChoice["firstMembers"] | string {
   const firstMembers = [];
   for (const entry of shards.split(",")) {
     const [, member, peerAddress] = /^([^=\s]+)=([^=\s]+:\d+)$/.exec(entry) ?? [];
@@ -32,5 +42,5 @@ export function readShardChoice(
   const own = firstMembers[shard];
   if (own?.name !== name || own.peerAddress !== advertise.peerAddress)
     return `--shards must name this node, ${name}=${advertise.peerAddress}, for shard ${shard}`;
-  return { shard, firstMembers, timeMs };
+  return firstMembers;
 }

@@ -18,11 +18,12 @@
  *
  * It prints one JSON document, or a message on standard error.
  */
+
 import { createReadStream, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { download, isWebAddress } from "../backup/download.ts";
+import { awaitKeyService, KEY_SERVICE_WAIT_MS } from "../backup/key-service.ts";
 import { salvageToFile } from "../backup/salvage.ts";
 import { readShardChoice, type ShardFlags } from "../backup/shard-flags.ts";
 import { type Config, ConfigError, loadConfig } from "../config/index.ts";
@@ -61,30 +62,12 @@ interface CheckedBackup extends BackupSummary {
   readonly decryptedValues?: number;
 }
 
-const KEY_SERVICE_WAIT_MS = 120_000;
-const KEY_SERVICE_RETRY_MS = 1_000;
 const STANDARD_INPUT = "-";
 
 /** @param socket of the key service; empty: there is none */
 function openRing(socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
   return wrapped.whenOpened(() => load(wrapped));
-}
-
-/** In a pod, the key service starts at the same time as this tool. */
-async function awaitKeyService(open: () => Promise<KeyRing>, waitMs: number): Promise<KeyRing> {
-  const deadlineMs = performance.now() + waitMs;
-  for (let attempt = 0; ; attempt += 1) {
-    try {
-      return await open();
-    } catch (error) {
-      const isUnavailable =
-        error instanceof CryptoError && error.code === "KEY_SERVICE_UNAVAILABLE";
-      if (!isUnavailable || performance.now() >= deadlineMs) throw error;
-      if (attempt === 0) process.stderr.write(`waiting for the ${error.message}\n`);
-      await sleep(KEY_SERVICE_RETRY_MS);
-    }
-  }
 }
 
 /** Reads the whole file. @param cipher when given, it must open every value */
@@ -262,11 +245,7 @@ async function restore(words: readonly string[]): Promise<object> {
       revisionAfter: revisionAfter(bump, choice?.timeMs ?? Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
       // Before the member exists, so that it can never start with another key ring.
-      beforeCommit: () => {
-        const keyUse = new KeyUse(join(directory.path, KEY_USE_FILE));
-        keyUse.note(ring);
-        keyUse.confirm();
-      },
+      beforeCommit: () => KeyUse.record(join(directory.path, KEY_USE_FILE), ring),
     });
   try {
     const { identity } = directory;

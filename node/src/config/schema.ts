@@ -397,6 +397,44 @@ const peersSchema = section({
   tls: peerTlsSchema,
 });
 
+const backupSchema = section({
+  url: text(
+    "Archive for continuous backups: `s3://BUCKET/PREFIX` or `file:///DIRECTORY`, the same on " +
+      "all nodes. Empty disables them.",
+    { default: "", pattern: "^$|^(s3://[^/@]+(/|\\?|$)|file:///)" },
+  ),
+  intervalMs: milliseconds("How often the leader archives new log entries.", {
+    min: 1000,
+    max: 3_600_000,
+    default: 5000,
+  }),
+  fullSchedule: text("Schedule of full backups, in cron's five fields.", {
+    default: "0 3 * * *",
+    pattern: "^\\S+( +\\S+){4}$",
+  }),
+  timeZone: text("IANA time zone of the schedule.", { default: "Etc/UTC" }),
+  retentionMs: milliseconds("How far back the store stays restorable.", {
+    min: 0,
+    max: 3_153_600_000_000,
+    default: 1_209_600_000,
+  }),
+  fullBackupsMin: number("Minimum number of full backups to keep, however old.", {
+    min: 1,
+    max: 10_000,
+    default: 3,
+    unit: "count",
+  }),
+  recoveryKeys: Type.Array(Type.String({ maxLength: 4096, pattern: "^age1[0-9a-z]+$" }), {
+    description:
+      "Public keys from `kv backup keygen` or age-keygen. The archive gets each encryption key, " +
+      "encrypted to them. Use JSON in a variable or a flag.",
+    maxItems: 16,
+    default: [],
+    unit: "",
+    reloads: false,
+  }),
+});
+
 /** All settings of a node. */
 export const configSchema = Type.Object(
   {
@@ -436,6 +474,7 @@ export const configSchema = Type.Object(
     advertise: advertiseSchema,
     auth: authSchema,
     audit: auditSchema,
+    backup: backupSchema,
     timeouts: timeoutsSchema,
     limits: limitsSchema,
     raft: raftSchema,

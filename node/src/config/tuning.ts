@@ -101,6 +101,18 @@ const rules = {
     /** Reads that wait for a new leader's first commit. */
     pendingReadsMax: fixed(10_000, "limits.requestsInFlightMax"),
   },
+  backup: {
+    /** Size at which a segment, or a part of a full backup, ends. */
+    objectBytes: memoryShare(256, 1, 4),
+    /** How often the leader replicates how far it has archived, and checks for new markers. */
+    checkpointMs: fixed(60_000, "backup.intervalMs"),
+    /** How often it lists the whole archive, and deletes what has expired. */
+    scanMs: fixed(3_600_000, "backup.retentionMs"),
+    /** How long an expired backup's objects stay, so that running restores finish. */
+    graceMs: fixed(86_400_000, "backup.retentionMs"),
+    /** Entries after which a full backup is due. */
+    fullEntriesMax: fixed(10_000_000, "backup.fullSchedule"),
+  },
   sharding: {
     /** How long a shard must stay above the mean before the balancer acts. */
     imbalanceMs: fixed(300_000, "sharding.shard"),

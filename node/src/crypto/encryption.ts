@@ -168,6 +168,15 @@ export class Encryption implements SealingKeys {
     }
   }
 
+  /** For the archive, which encrypts its objects and stores the keys for recovery. */
+  get ring(): KeyRing {
+    return this.#ring;
+  }
+
+  get sealingKeyId(): string {
+    return (this.#sealingKey ?? this.#active).id;
+  }
+
   /** Ids of all keys in the ring. */
   get ids(): readonly string[] {
     return [...this.#ring.keys.keys()].sort();
@@ -276,7 +285,8 @@ export class Encryption implements SealingKeys {
   }
 }
 
-function keyOf(ring: KeyRing, id: string): SealingKey {
+/** Identifies a key of the ring. */
+export function keyOf(ring: KeyRing, id: string): SealingKey {
   return {
     id,
     fingerprint: fingerprint(ring, id),

@@ -1,11 +1,17 @@
 /** Encryption at rest: the key ring, the value cipher and the KMS plugin client. */
 
 export { CryptoError } from "./crypto-error.ts";
-export { Encryption, type EncryptionStats, openEncryption } from "./encryption.ts";
-export { generateKeyRing, type KeyRing, loadKeyRing, loadSavedKeyRing } from "./key-ring.ts";
+export { Encryption, type EncryptionStats, keyOf, openEncryption } from "./encryption.ts";
+export {
+  generateKeyRing,
+  type KeyRing,
+  loadKeyRing,
+  loadSavedKeyRing,
+  parseKeyRing,
+} from "./key-ring.ts";
 export { KeyUse } from "./key-use.ts";
 export { KmsPlugin } from "./kms-plugin.ts";
-export { syncDirectory } from "./private-file.ts";
+export { createPrivateFile, syncDirectory } from "./private-file.ts";
 export { keyIdOf, ValueCipher } from "./value-cipher.ts";
 export { wrapKeyRing } from "./wrap-key-ring.ts";
-export { WrappedKeys } from "./wrapped-keys.ts";
+export { WrappedKeys, wrapKey } from "./wrapped-keys.ts";

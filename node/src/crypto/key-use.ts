@@ -44,6 +44,13 @@ export class KeyUse {
     if (existsSync(path)) this.#read();
   }
 
+  /** Records the ring of a restored node, which then never starts with another one. */
+  static record(path: string, ring: KeyRing): void {
+    const keyUse = new KeyUse(path);
+    keyUse.note(ring);
+    keyUse.confirm();
+  }
+
   get ids(): ReadonlySet<string> {
     return new Set(this.#noted.keys());
   }

@@ -16,6 +16,7 @@ export { deletionBytesMax } from "./apply/range-budget.ts";
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, StateView } from "./apply/state.ts";
 export { holdsFor, satisfies } from "./apply/transaction.ts";
+export { archiveStateFormat } from "./archive.ts";
 export {
   checkFeatureVersion,
   FEATURE_VERSION,
@@ -181,6 +182,8 @@ export {
   toLogged,
 } from "./transaction-tree.ts";
 export type {
+  ArchiveState,
+  ArchiveStep,
   ClusterSettings,
   Command,
   CommandFailure,
@@ -206,6 +209,7 @@ export type {
   PutOperation,
   RangeLimits,
   RecordMetadata,
+  ReencryptedValue,
   Reencryption,
   RetryableCommand,
   Revision,

@@ -195,7 +195,35 @@ export interface ClusterSettings {
   readonly import?: ImportState;
   /** Absent if sharding was never configured. Only `shard` commands change it. */
   readonly sharding?: ShardState;
+  /** Absent if the store was never archived. */
+  readonly archive?: ArchiveState;
+  /** The revision at which the store became read-only. Absent: it accepts writes. */
+  readonly demotedAt?: number;
 }
+
+/** How far the log is archived, as of the leader's last checkpoint (archive/). */
+export interface ArchiveState {
+  /** In a restored state, it names the earlier cluster until the new one archives. */
+  readonly clusterId: string;
+  /** The cluster that this one was restored from; empty if none. */
+  readonly parent: string;
+  readonly beganAtMs: number;
+  /** Members keep their log after this entry, and a new leader continues there. */
+  readonly index: number;
+  /** The latest archived revision and time. */
+  readonly revision: number;
+  readonly timeMs: number;
+  /** The keys that the archive needs, each with the entry by which its use had ended. */
+  readonly keys: readonly { readonly id: string; readonly until: number | null }[];
+  /** The keys that earlier timelines may need. */
+  readonly inheritedKeys: readonly string[];
+}
+
+export type ArchiveStep =
+  /** Does nothing in an entry of another term. */
+  | { readonly type: "checkpoint"; readonly term: number; readonly state: ArchiveState }
+  | { readonly type: "demote" }
+  | { readonly type: "promote" };
 
 /** The progress of an import from etcd (apply/import.ts). */
 export interface ImportState {
@@ -387,6 +415,7 @@ export type RetryableCommand = Extract<
  */
 export type Command =
   | ImportCommand
+  | { readonly type: "archive"; readonly step: ArchiveStep }
   | { readonly type: "shard"; readonly step: ShardStep }
   | (PutOperation & { readonly condition: Condition })
   | (DeleteOperation & { readonly condition: Condition })
@@ -548,6 +577,7 @@ export type CommandFailure =
   /** A value is encrypted with a key that the cluster has replaced. */
   | "SEALING_KEY_REPLACED"
   | "DUPLICATE_KEY"
+  | "DEMOTED"
   | "IMPORT_IN_PROGRESS"
   | "IMPORT_CONFLICT"
   | "IMPORT_INVALID"

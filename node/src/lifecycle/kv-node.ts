@@ -5,8 +5,10 @@
  */
 
 import { statfsSync } from "node:fs";
-import type { Alarm } from "@kvcluster/protocol";
+import type { Alarm, ShardBackupStatus } from "@kvcluster/protocol";
 import type { Logger } from "pino";
+import { Archiver, BACKUP_ACTIONS, type ShardReport } from "../archive/index.ts";
+import type { CountedDestination, RequestCount } from "../backup/archive/destination.ts";
 import type { Config } from "../config/index.ts";
 import { type Command, isSharded, toBound } from "../kv/index.ts";
 import type { Incarnation } from "../raft/index.ts";
@@ -147,6 +149,8 @@ export interface KvNodeSetup {
   readonly peerCertificate: CertificateSource;
   readonly keys: SealingKeys;
   readonly usage: NodeUsage;
+  /** Left out: continuous backups are off. */
+  readonly destination?: CountedDestination | undefined;
   readonly runtime: Runtime;
   readonly log: Logger;
   onTiming(timing: StorageTiming): void;
@@ -166,6 +170,7 @@ interface Running {
   readonly stopSampling: () => void;
   readonly opened: OpenedStorage;
   readonly transport: TcpTransport;
+  readonly archiver: Archiver;
   readonly shards: Shards | null;
 }
 
@@ -303,6 +308,7 @@ export class KvNode implements NodeService {
     if (nowMs >= this.#drainsUntilMs) log.info("draining: not ready, transferring leadership");
     this.#drainsUntilMs = Math.max(this.#drainsUntilMs, nowMs + durationMs);
     const { shutdownGraceMs } = config.timeouts;
+    await this.#running?.archiver.flush();
     await this.#running?.replica.drain(shutdownGraceMs, this.#drainsUntilMs);
   }
 
@@ -329,10 +335,32 @@ export class KvNode implements NodeService {
     return this.#running?.monitor.space() ?? null;
   }
 
+  /** See `Archiver.execute`. */
+  async backup(name: string, deadlineMs: number): Promise<ShardReport> {
+    const action = BACKUP_ACTIONS.find((one) => one === name);
+    if (action === undefined) throw new ReplicaError("UPGRADE_PENDING", `unknown action ${name}`);
+    if (this.#running === null) throw new ReplicaError("STARTING", "this node isn't serving");
+    return await this.#running.archiver.execute(action, deadlineMs);
+  }
+
+  /** null without continuous backups. Only a leader has a status. */
+  backupStats(): {
+    readonly status: ShardBackupStatus | null;
+    readonly gaps: number;
+    readonly requests: readonly RequestCount[];
+  } | null {
+    const requests = this.#setup.destination?.requests();
+    const archiver = this.#running?.archiver;
+    return requests
+      ? { status: archiver?.status() ?? null, gaps: archiver?.gaps ?? 0, requests }
+      : null;
+  }
+
   /** Shuts down in order and rejects pending requests. The state is durable afterwards. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#running?.shards?.leave(this.#setup.config.raft.electionTimeoutMs);
+    await this.#running?.archiver.flush();
     await this.#end();
     this.#setup.directory.close();
   }
@@ -341,6 +369,7 @@ export class KvNode implements NodeService {
     const running = this.#running;
     this.#running = null;
     if (running === null) return;
+    running.archiver.stop();
     running.monitor.close();
     running.stopSampling();
     running.shards?.stop();
@@ -448,6 +477,7 @@ export class KvNode implements NodeService {
         onPendingChanges: (pending) => logPending(log, pending),
       },
       keys: this.#setup.keys,
+      isArchived: this.#setup.destination !== undefined,
       takesExpiry: () => monitor.takesExpiry(),
       takesValues: () => !monitor.isLow,
     });
@@ -458,7 +488,35 @@ export class KvNode implements NodeService {
     const failures = new WriteFailures();
     const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
     const guarded = new GuardedReplica(replica, monitor);
-    return { replica, guarded, monitor, failures, stopSampling, opened, transport, shards };
+    const archiver = this.#startArchiver(replica, opened);
+    return {
+      replica,
+      guarded,
+      monitor,
+      failures,
+      stopSampling,
+      opened,
+      transport,
+      shards,
+      archiver,
+    };
+  }
+
+  #startArchiver(replica: Replica, { storage, recovered }: OpenedStorage): Archiver {
+    const { config, destination = null, keys, runtime, log } = this.#setup;
+    const archiver = new Archiver({
+      clusterId: recovered.identity.clusterId,
+      shard: Math.max(0, config.sharding.shard),
+      options: config.backup,
+      destination,
+      replica,
+      storage,
+      keys,
+      runtime,
+      log,
+    });
+    archiver.start();
+    return archiver;
   }
 
   #createShards(
@@ -476,6 +534,7 @@ export class KvNode implements NodeService {
       keys,
       port: (writer) => this.#localPort(writer),
       admin: this.#adminHandler,
+      backup: async (action, deadlineMs) => JSON.stringify(await this.backup(action, deadlineMs)),
       usage: () => usage.local(),
       openSnapshot: () => this.openSnapshot(),
       freeBytes: () => monitor.spareBytes(),

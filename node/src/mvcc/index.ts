@@ -33,6 +33,7 @@ export { SnapshotDecoder } from "./snapshot/decoder.ts";
 export { SnapshotExport } from "./snapshot/export.ts";
 export { CHUNK_BYTES_MAX } from "./snapshot/format.ts";
 export { SnapshotImport } from "./snapshot/import.ts";
+export { recordPages, rekey } from "./snapshot/rekey.ts";
 export { checkState, forceNewCluster } from "./snapshot/restore.ts";
-export { replay, STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
+export { NO_ORIGIN, replay, STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 export type { HashSecret } from "./write/keyed-hash.ts";

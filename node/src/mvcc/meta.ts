@@ -11,13 +11,16 @@
  *   "f"       cluster settings (kv/cluster-settings.ts), absent before their first change; then
  *             the re-encryption (kv/reencryption.ts), if one has started; then 0xff and the
  *             import (kv/codec/import.ts), if there was one; then 0xfe and the shard's state
- *             (kv/codec/shard.ts), if there is one
+ *             (kv/codec/shard.ts), if there is one; then 0xfd and the archive's state
+ *             (kv/archive.ts), if there is one; then 0xfc and a revision u64, if it's demoted
  *   "t"       version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
  *             record and of the next one (u64 each); absent before the first one
  *   "h" slot  version (1), index u64, hash u32
  */
+
 import { ByteReader, ByteWriter, DecodeError } from "../codec/index.ts";
 import {
+  archiveStateFormat,
   type ClusterSettings,
   type Revision,
   readClusterSettings,
@@ -186,9 +189,11 @@ export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
   return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
 }
 
-/** Both are above the first byte of a re-encryption. */
+/** All are above the first byte of a re-encryption. */
 const IMPORT_MARK = 0xff;
 const SHARDING_MARK = 0xfe;
+const ARCHIVE_MARK = 0xfd;
+const DEMOTION_MARK = 0xfc;
 
 export function encodeSettings(settings: ClusterSettings): Uint8Array {
   const writer = new ByteWriter();
@@ -196,6 +201,8 @@ export function encodeSettings(settings: ClusterSettings): Uint8Array {
   if (settings.reencryption !== undefined) writeReencryption(writer, settings.reencryption);
   if (settings.import !== undefined) writeImportState(writer.u8(IMPORT_MARK), settings.import);
   if (settings.sharding) shardStateFormat.write(writer.u8(SHARDING_MARK), settings.sharding);
+  if (settings.archive) archiveStateFormat.write(writer.u8(ARCHIVE_MARK), settings.archive);
+  if (settings.demotedAt !== undefined) writer.u8(DEMOTION_MARK).u64(settings.demotedAt);
   return writer.finish();
 }
 
@@ -203,17 +210,14 @@ export function encodeSettings(settings: ClusterSettings): Uint8Array {
 export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   const reader = new ByteReader(bytes);
   let settings = readClusterSettings(reader);
-  if ((bytes[reader.offset] ?? SHARDING_MARK) < SHARDING_MARK) {
+  if ((bytes[reader.offset] ?? DEMOTION_MARK) < DEMOTION_MARK) {
     settings = { ...settings, reencryption: readReencryption(reader) };
   }
-  if (bytes[reader.offset] === IMPORT_MARK) {
-    reader.u8();
-    settings = { ...settings, import: readImportState(reader) };
-  }
-  if (bytes[reader.offset] === SHARDING_MARK) {
-    reader.u8();
-    settings = { ...settings, sharding: shardStateFormat.read(reader) };
-  }
+  const takes = (mark: number): boolean => bytes[reader.offset] === mark && reader.u8() === mark;
+  if (takes(IMPORT_MARK)) settings = { ...settings, import: readImportState(reader) };
+  if (takes(SHARDING_MARK)) settings = { ...settings, sharding: shardStateFormat.read(reader) };
+  if (takes(ARCHIVE_MARK)) settings = { ...settings, archive: archiveStateFormat.read(reader) };
+  if (takes(DEMOTION_MARK)) settings = { ...settings, demotedAt: reader.u64() };
   reader.end();
   return settings;
 }

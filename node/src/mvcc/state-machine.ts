@@ -461,7 +461,7 @@ function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
 }
 
 /** Matches no command header, so that no results are collected. */
-const NO_ORIGIN = -1;
+export const NO_ORIGIN = -1;
 
 /**
  * Returns the entries after the applied index of `state`, as many as fit in memory at once, or null

@@ -26,6 +26,7 @@ export interface HousekeepingPorts extends HashCheckPorts {
   state(): StateSummary;
   /** Age of the oldest write that is not durable yet, ms. */
   oldestWriteMs(): number;
+  archivedIndex?(): number | undefined;
   snapshotInFlight(): LogIndex | null;
   /** Storage is switching to a snapshot, which may replace the log. */
   isInstalling(): boolean;
@@ -130,6 +131,7 @@ export class Housekeeping {
     const target = trimTarget(this.#limits, {
       status,
       appliedIndex: this.#ports.state().appliedIndex,
+      archivedIndex: this.#ports.archivedIndex?.(),
       snapshotInFlight: this.#ports.snapshotInFlight(),
       catchingUp: this.#catchingUp.followers(status, this.#ports.monotonicMs()),
       excessIndex: this.#ports.storage.excess().logIndex,

@@ -217,6 +217,8 @@ export interface StorageExcess {
 /** Sizes on disk. */
 export interface StorageStats {
   readonly logBytes: number;
+  /** The part of the log's limit that is in use. Absent until storage has reported it. */
+  readonly logShare?: number;
   readonly stateBytes: number;
 }
 
@@ -431,6 +433,8 @@ export interface ReplicaSetup {
   readonly takesValues: () => boolean;
   /** Absent on a node without the setting `sharding.shard`. */
   readonly otherShards?: OtherShards;
+  /** Keeps the entries that aren't archived yet, within the limit of the log. */
+  readonly isArchived?: boolean;
 }
 
 /** What a member has announced. undefined: it can't be reached. */

@@ -2,6 +2,7 @@
  * The composition root. Opens the secrets, then the data directory, then the listeners, and shuts
  * them down in reverse order. Invalid settings or files are reported before a port is opened.
  */
+
 import { join } from "node:path";
 import type { Logger } from "pino";
 import { etcdMethods } from "../api/etcd/index.ts";
@@ -27,6 +28,7 @@ import {
 } from "../metrics/index.ts";
 import { addon } from "../native/index.ts";
 import type { NodeService, Runtime } from "../replica/index.ts";
+import type { BackupPort } from "../service/index.ts";
 import {
   type OwnHistory,
   type PeerQueries,
@@ -113,6 +115,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     peerSecrets: auth.peerSecrets,
     peerCertificate,
     keys: encryption,
+    destination: await loadDestination(config, encryption),
     usage,
     onTiming: (timing) => observe(metrics, timing),
     onFatal: (error) => setup.runtime.fatal(error),
@@ -127,6 +130,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     usage,
     peers: node.peers,
     shards: node.shards,
+    backup: (action, deadlineMs) => node.backup(action, deadlineMs),
   });
   auth.followQuotas((quotas) => service.quotas.follow(quotas));
   const made = createMetrics({
@@ -156,6 +160,13 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
       clearInterval(keeping);
     },
   };
+}
+
+/** A node without continuous backups doesn't spend memory on their libraries. */
+async function loadDestination(config: Config, encryption: Encryption) {
+  if (config.backup.url === "") return undefined;
+  const { openDestination } = await import("../backup/archive/destination.ts");
+  return openDestination(config, encryption);
 }
 
 /** A data directory that is damaged or too new. */
@@ -272,11 +283,12 @@ interface Served {
   readonly usage?: NodeUsage;
   readonly peers?: PeerQueries;
   readonly shards?: ShardAccess;
+  readonly backup?: BackupPort;
 }
 
 function makeService(
   { config, log }: NodeProcessSetup,
-  { node, auth, audit, sealer, history, usage, peers, shards }: Served,
+  { node, auth, audit, sealer, history, usage, peers, shards, backup }: Served,
 ): Service {
   return new Service({
     node,
@@ -290,6 +302,7 @@ function makeService(
     native: (["cipher", "storage"] as const).filter((part) => addon[part] !== null),
     peers,
     shards,
+    backup,
     ...(usage === undefined ? {} : { usage }),
     certificates: { client: auth.certificate, peer: auth.peerCertificate },
   });

@@ -7,6 +7,7 @@
 export type { Consistency, StaleLimit, StateAge } from "../replica/index.ts";
 export { type Backup, encodeBackup, encodeShardedBackup } from "./admin/backup.ts";
 export type { OwnHistory } from "./admin/cluster.ts";
+export type { BackupPort } from "./admin/continuous-backup.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { type ShardingStats, shardingStats } from "./admin/sharding.ts";

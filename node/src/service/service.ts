@@ -8,6 +8,7 @@ import type { SignInIssuer } from "@kvcluster/protocol";
 import type { Config } from "../config/index.ts";
 import type { NodePhase, NodeService, UsageMeter } from "../replica/index.ts";
 import { Cluster, type OwnHistory } from "./admin/cluster.ts";
+import { type BackupPort, ContinuousBackup } from "./admin/continuous-backup.ts";
 import { EtcdMembers } from "./admin/etcd-members.ts";
 import { Health } from "./admin/health.ts";
 import { Imports } from "./admin/import.ts";
@@ -54,6 +55,7 @@ export interface ServicePorts {
   readonly peers?: PeerQueries | undefined;
   /** Left out: this node doesn't route. */
   readonly shards?: ShardAccess | undefined;
+  readonly backup?: BackupPort | undefined;
   readonly certificates?: PortCertificates;
 }
 
@@ -109,6 +111,7 @@ export class Service {
   readonly sharding: Sharding;
   readonly forwarding: ShardForwarding;
   readonly maintenance: Maintenance;
+  readonly backup: ContinuousBackup;
   readonly security: Security;
   readonly health: Health;
   /** Unauthenticated. Exposes no secrets. */
@@ -167,6 +170,7 @@ export class Service {
     this.forwarding = new ShardForwarding(gate, shards, config.sharding.shard);
     this.imports = new Imports(gate, shared);
     this.maintenance = new Maintenance(gate, { ...ports, tasks });
+    this.backup = new ContinuousBackup(gate, queries, ports.backup);
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
     this.health = new Health(node, shards);
     this.facts = {

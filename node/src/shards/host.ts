@@ -80,6 +80,7 @@ export class Host {
       openSnapshot: (pause) => this.snapshots.open(pause),
       readSnapshot: (request) => this.snapshots.read(request),
       closeSnapshot: async (pause) => this.snapshots.close(pause),
+      backup: setup.backup ?? rejectAdmin,
       adminRead: setup.admin ?? rejectAdmin,
       adminChange: setup.admin ?? rejectAdmin,
     };

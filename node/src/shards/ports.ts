@@ -68,6 +68,8 @@ export interface ShardsSetup {
   port(writer: ClientIdentity | null): ReplicaPort;
   /** Left out: such requests are rejected. */
   readonly admin?: AdminHandler | undefined;
+  /** Serves the call `backup`. */
+  readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
   /** Of all records on this node, also those that its shard doesn't own. */
   usage(): readonly QuotaUsage[];
   /** Opens a backup of the local replica. */

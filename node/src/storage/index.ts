@@ -1,12 +1,13 @@
 // A member's data on disk: the Raft log (log/, like etcd's WAL), RocksDB under the MVCC store
 // (engine/), the thread that writes both (writer/), and the data directory (data-dir/).
 
-export { StorageError } from "../mvcc/index.ts";
-export { type BackupSummary, scanBackup } from "./backup-reader.ts";
+export { checkState, EngineReader, recordPages, rekey, StorageError } from "../mvcc/index.ts";
+export { ArchivedState, recreateEngine } from "./archived-state.ts";
+export { type BackupSummary, isRestored, scanBackup } from "./backup-reader.ts";
 export { DataDir, openDataDir } from "./data-dir/data-dir.ts";
 export { KEY_USE_FILE } from "./data-dir/format.ts";
-export type { StateSource } from "./data-dir/restore-member.ts";
-export type { ShardChoice } from "./data-dir/restore-shard.ts";
+export type { BuiltState, StateSource } from "./data-dir/restore-member.ts";
+export { chooseShard, type ShardChoice } from "./data-dir/restore-shard.ts";
 export {
   inspectDataDirectory,
   type SalvagedState,

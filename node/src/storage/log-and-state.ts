@@ -129,6 +129,10 @@ export class LogAndState {
     return this.log.lastIndex > this.#state.summary.appliedIndex;
   }
 
+  get logShare(): number {
+    return this.log.share(this.#setup.options.logBytesMax);
+  }
+
   get excess(): StorageExcess {
     const { logBytesMax, historyBytesMax } = this.#setup.options;
     return {

@@ -117,7 +117,8 @@ export class ReferenceState {
     if (this.import.blocks(command)) return this.#failed("IMPORT_IN_PROGRESS");
     switch (command.type) {
       case "shard":
-        throw new Error("this model has one shard");
+      case "archive":
+        throw new Error("this model has one shard, and no archive");
       case "import": {
         const code = this.import.apply(command, entry.index, (puts) => this.#areSealed(puts));
         return code === null ? { type: "settings", revision: this.revision } : this.#failed(code);

@@ -7,6 +7,7 @@ import type { RequestMetrics } from "./exchange.ts";
 import { ApiServer } from "./http-server.ts";
 import type { Route } from "./route.ts";
 import { accessRoutes } from "./routes/access.ts";
+import { backupRoutes } from "./routes/backup.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { consoleRoutes } from "./routes/console.ts";
 import { healthRoutes } from "./routes/health.ts";
@@ -39,6 +40,7 @@ export const apiRoutes: readonly Route[] = [
   ...clusterRoutes,
   ...accessRoutes,
   ...shardRoutes,
+  ...backupRoutes,
   ...maintenanceRoutes,
   ...healthRoutes,
   ...consoleRoutes,

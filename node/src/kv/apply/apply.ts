@@ -6,6 +6,7 @@
  * or I/O. A command runs all of its checks before its first change: a rejected one changes nothing.
  */
 
+import { applyArchiveStep, changesData } from "../archive.ts";
 import { type ReencryptCommand, valuesInForce } from "../reencryption.ts";
 import { acceptsWrites, isSharded } from "../shard/fence.ts";
 import { keyInterval, LAST, toBound, toInterval } from "../shard/intervals.ts";
@@ -31,7 +32,9 @@ import { applyTransaction } from "./transaction.ts";
  */
 export function applyCommand(view: StateView, sink: EffectSink, command: Command): CommandResult {
   if (isBlockedByImport(view, command)) return failed(view, "IMPORT_IN_PROGRESS");
-  const { sharding } = view.settings;
+  const { sharding, demotedAt } = view.settings;
+  if (demotedAt !== undefined && changesData(command) && !isRetry(view, command))
+    return failed(view, "DEMOTED");
   if (sharding !== undefined && isSharded(sharding)) {
     if (command.type === "import") return failed(view, "IMPORT_CONFLICT");
     const isFenced = intervalsOf(command).some((one) => !acceptsWrites(sharding, one));
@@ -42,10 +45,17 @@ export function applyCommand(view: StateView, sink: EffectSink, command: Command
   return dispatch(view, sink, command);
 }
 
+/** A write that took effect before a demotion must not be reported as rejected. */
+function isRetry(view: StateView, command: Command): boolean {
+  return command.type === "idempotent" && view.recordOf(command.mark) !== null;
+}
+
 function dispatch(view: StateView, sink: EffectSink, command: Command): CommandResult {
   switch (command.type) {
     case "shard":
       return applyShardStep(view, sink, command.step);
+    case "archive":
+      return applyArchiveStep(view, sink, command.step);
     case "import":
       return applyImport(view, sink, command);
     case "put":
@@ -199,6 +209,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
     case "reject":
     case "readOnlyTransaction":
     case "checkpointLeases":
+    case "archive":
       return NO_KEYS;
   }
 }

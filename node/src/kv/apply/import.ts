@@ -32,6 +32,7 @@ type Replay = Extract<ImportStep, { readonly type: "replay" }>;
 /** Commands that change neither keys nor leases. An active import rejects all others. */
 const RUN_DURING_IMPORT: ReadonlySet<Command["type"]> = new Set<Command["type"]>([
   "import",
+  "archive",
   "compact",
   "verifyHash",
   "changeSettings",

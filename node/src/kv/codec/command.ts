@@ -14,6 +14,7 @@
  */
 
 import { ByteReader, ByteWriter, DecodeError, type Format } from "../../codec/index.ts";
+import { archiveStepFormat } from "../archive.ts";
 import {
   checkFeatureVersion,
   readClusterSettings,
@@ -102,6 +103,7 @@ const COMMAND_NUMBERS = {
   shard: 20,
   /** Its mark has a key. */
   keyedIdempotent: 21,
+  archive: 22,
 } as const;
 
 const RETRYABLE_TYPES: ReadonlySet<Command["type"]> = new Set<RetryableCommand["type"]>([
@@ -150,6 +152,7 @@ const FEATURE_VERSIONS = {
   checkpointLeases: 1,
   import: 1,
   shard: 1,
+  archive: 1,
 } as const satisfies Record<Command["type"], number>;
 
 /** A command may be proposed once the cluster's feature version is at least this. */
@@ -286,6 +289,7 @@ function bodyBytes(command: Command): number {
       return 1;
     case "changeSettings":
     case "shard":
+    case "archive":
       return SETTINGS_BYTES;
     case "beginReencryption":
       return 0;
@@ -359,6 +363,9 @@ function writeBody(writer: ByteWriter, command: Command): void {
     case "import":
       writeImport(writer, command);
       return;
+    case "archive":
+      archiveStepFormat.write(writer, command.step);
+      return;
     case "shard":
       shardStepFormat.write(writer, command.step);
   }
@@ -423,10 +430,8 @@ function readBody(reader: ByteReader, number: number): Command {
       return readCheckpoint(reader);
     case COMMAND_NUMBERS.compact:
       return { type: "compact", revision: readRevision(reader) };
-    case COMMAND_NUMBERS.verifyHash: {
-      const index = reader.u64();
-      return { type: "verifyHash", index, hash: reader.u32() };
-    }
+    case COMMAND_NUMBERS.verifyHash:
+      return { type: "verifyHash", index: reader.u64(), hash: reader.u32() };
     case COMMAND_NUMBERS.grantLease:
       return readGrant(reader);
     case COMMAND_NUMBERS.revokeLease:
@@ -448,6 +453,8 @@ function readBody(reader: ByteReader, number: number): Command {
       return readReencrypt(reader);
     case COMMAND_NUMBERS.import:
       return readImport(reader);
+    case COMMAND_NUMBERS.archive:
+      return { type: "archive", step: archiveStepFormat.read(reader) };
     case COMMAND_NUMBERS.shard:
       return { type: "shard", step: shardStepFormat.read(reader) };
     default:

@@ -44,6 +44,7 @@ const FAILURES: readonly CommandFailure[] = [
   "IMPORT_CONFLICT",
   "IMPORT_INVALID",
   "WRONG_SHARD",
+  "DEMOTED",
 ];
 
 export function isFailure(code: string): code is CommandFailure {

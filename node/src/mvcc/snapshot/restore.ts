@@ -56,7 +56,8 @@ export async function checkState(
   throw corrupt(engine.path, `the state has ${keys} keys instead of ${summary.keys}`);
 }
 
-function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array {
+/** The encrypted value of a current record's row. @throws StorageError CORRUPT */
+export function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array {
   const record = decodeRow({ path: engine.path, key }, value, decodeRecord);
   const sealed = record.value ?? engine.getMany([valueKey(key.subarray(1), record.modRevision)])[0];
   if (sealed !== undefined) return sealed;
@@ -69,6 +70,8 @@ export interface NewCluster {
   readonly revision: Revision;
   /** Replaces the shard's state. */
   readonly sharding?: ShardState | undefined;
+  /** Otherwise, the copy of a demoted store accepts writes. */
+  readonly keepsDemotion?: boolean;
 }
 
 /**
@@ -79,7 +82,7 @@ export interface NewCluster {
  */
 export function forceNewCluster(
   engine: Engine,
-  { configuration, revision, sharding }: NewCluster,
+  { configuration, revision, sharding, keepsDemotion }: NewCluster,
 ): StateSummary {
   const [row] = engine.getMany([STATS_KEY]);
   if (row === undefined) throw corrupt(engine.path, "the state is missing");
@@ -87,11 +90,14 @@ export function forceNewCluster(
   const members = encodeConfiguration(configuration);
   const batch = engine.createBatch();
   const window = { revision, compactRevision: revision, retainedRevision: revision };
-  if (sharding !== undefined) {
-    const { settings } = StateMachine.open(engine).summary;
-    batch.put(SETTINGS_KEY, encodeSettings({ ...settings, sharding }));
-    stats.shardingIndex = stats.appliedIndex;
-  }
+  const { settings } = StateMachine.open(engine).summary;
+  const { demotedAt, ...promoted } = settings;
+  if (sharding !== undefined || demotedAt !== undefined)
+    batch.put(
+      SETTINGS_KEY,
+      encodeSettings({ ...(keepsDemotion ? settings : promoted), ...(sharding && { sharding }) }),
+    );
+  if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
   // A block without events: the latest block always has the latest revision.

@@ -104,6 +104,8 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly rangeRowsMax: number;
   /** Size from which a command writes the history of its deletes ahead, and of those batches. */
   readonly historyAheadBytes: number;
+  /** For a replay: called before the first change of each revision. After it throws, reopen. */
+  readonly onRevision?: (revision: number, entry: Pick<StateView, "index" | "timestampMs">) => void;
   readonly idempotency: IdempotencyLimits;
 }
 
@@ -132,6 +134,7 @@ export class PendingEffects implements StateView, EffectSink {
   /** The history rows of a large delete (see `#historyBatch`). */
   readonly #ahead: EngineBatch;
   readonly #aheadBytes: number;
+  readonly #onRevision: EffectsOptions["onRevision"];
   /** The stats as the engine has them. */
   #written: StateStats;
   readonly #scratch = new ScratchBuffer();
@@ -154,6 +157,7 @@ export class PendingEffects implements StateView, EffectSink {
     const batch = engine.createBatch();
     this.#batch = batch;
     this.#ahead = engine.createBatch();
+    this.#onRevision = options.onRevision;
     this.#aheadBytes = options.historyAheadBytes;
     this.#written = { ...stats };
     const to = { batch, scratch: this.#scratch, segment: this.#segment };
@@ -527,6 +531,7 @@ export class PendingEffects implements StateView, EffectSink {
       this.#sub += 1;
       return;
     }
+    this.#onRevision?.(revision, this);
     this.#sub = 0;
     this.stats.revision = revision;
     this.#segment.advance(this.stats);

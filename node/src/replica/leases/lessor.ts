@@ -68,7 +68,11 @@ export class Lessor {
     if (role !== "leader" || summary.appliedTerm !== term) return;
     // An import sets the remaining times in the state, so the timers start over after each step.
     const importStep = this.#tenure?.start.settings.import?.sequence;
-    if (this.#tenure?.term !== term || importStep !== summary.settings.import?.sequence) {
+    // So do they after a demotion, which rejects expiries.
+    const isSame =
+      importStep === summary.settings.import?.sequence &&
+      this.#tenure?.start.settings.demotedAt === summary.settings.demotedAt;
+    if (this.#tenure?.term !== term || !isSame) {
       // These changes may be of earlier terms. Only the state shows whether their leases are idle.
       this.#tenure = this.#beginTenure(summary);
       return;
@@ -89,7 +93,8 @@ export class Lessor {
       this.#tenure = null;
       return;
     }
-    if (tenure.start.settings.import?.isActive === true) return;
+    const { settings } = tenure.start;
+    if (settings.import?.isActive === true || settings.demotedAt !== undefined) return;
     const nowMs = this.#ports.monotonicMs();
     tenure.timers.advance(nowMs);
     this.#load(tenure);

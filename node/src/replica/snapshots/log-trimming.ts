@@ -53,6 +53,8 @@ export interface TrimFacts {
   readonly catchingUp: ReadonlySet<NodeId>;
   /** The log has too many bytes as long as it has this entry. */
   readonly excessIndex: number;
+  /** With continuous backups: any member may have to archive the entries after this one. */
+  readonly archivedIndex?: number | undefined;
 }
 
 /**
@@ -60,7 +62,7 @@ export interface TrimFacts {
  * `logEntriesKept` applied entries; on a leader also what a live follower still needs, up to
  * `logEntriesKeptMax`: then a snapshot is faster. What follows a snapshot stays until its follower
  * has caught up, however many entries that are, or it would need one snapshot after the other. An
- * oversized log loses its oldest entries even if a follower needs them.
+ * oversized log loses its oldest entries even if a follower or the archive needs them.
  */
 export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
@@ -74,7 +76,7 @@ export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | nul
     if (catchingUp.has(id)) target = Math.min(target, matchIndex);
   }
   if (snapshotInFlight !== null) target = Math.min(target, snapshotInFlight);
-  target = Math.max(target, excessIndex);
+  target = Math.max(Math.min(target, facts.archivedIndex ?? target), excessIndex);
   const trimmed = target - (status.firstIndex - 1);
   const isWorthIt = trimmed >= limits.logTrimEntries || excessIndex >= status.firstIndex;
   return isWorthIt ? toLogIndex(target) : null;

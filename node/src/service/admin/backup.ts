@@ -58,7 +58,7 @@ async function* interleave(parts: StoreSnapshot["parts"]): AsyncGenerator<Uint8A
 }
 
 /** The bytes of a backup file. The caller closes `source`. */
-export function encodeBackup(identity: NodeIdentity, source: SnapshotSource): Parts {
+export function encodeBackup(identity: Origin, source: SnapshotSource): Parts {
   const { revision, metadata } = source;
   const { index, term, configuration, configurationIndex } = metadata;
   const fields = { revision, index, term, configurationIndex, members: configuration.members };

@@ -21,6 +21,11 @@ const IMPORT_ALARM: Alarm = {
   message: "an import from etcd is unfinished, so clients are rejected: finish or abandon it",
 };
 
+const DEMOTION_ALARM: Alarm = {
+  code: "DEMOTED",
+  message: "the store was demoted, so writes are rejected: use the new primary, or run kv promote",
+};
+
 interface Ports {
   readonly config: Config;
   readonly version: string;
@@ -57,6 +62,7 @@ export class Maintenance {
       .sort();
     const alarms = [...node.alarms(), ...this.#auditAlarms()];
     if (state?.settings.import?.isActive === true) alarms.push(IMPORT_ALARM);
+    if (state?.settings.demotedAt !== undefined) alarms.push(DEMOTION_ALARM);
     return {
       name: node.name,
       version,

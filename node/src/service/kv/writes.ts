@@ -181,6 +181,8 @@ export function rejectionOf(
       const why = "the cluster has replaced the key that the value was encrypted with";
       return new ApiError("SEALING_KEY_MISSING", `${why}; nothing was changed`);
     }
+    case "DEMOTED":
+      return new ApiError(code, "the store was demoted, and is read-only");
     case "IMPORT_IN_PROGRESS":
       return new ApiError(code, "an import from etcd is unfinished: finish or abandon it");
     case "IMPORT_CONFLICT":

@@ -160,6 +160,8 @@ interface Methods {
   /** An administrator's request about this shard's members. Only the service can decode it. */
   adminRead: [Uint8Array, Uint8Array];
   adminChange: [Uint8Array, Uint8Array];
+  /** An action of continuous backups, which is safe to repeat, and its report as JSON. */
+  backup: [string, string];
 }
 
 export type Method = keyof Methods;
@@ -286,6 +288,7 @@ export const FORMATS: {
   closeSnapshot: [u64, nothing],
   adminRead: [bytes, bytes],
   adminChange: [bytes, bytes],
+  backup: [text, text],
 };
 
 export const methodFormat: Format<Method> = oneOf(

@@ -3,8 +3,15 @@
  * member (like `etcdutl snapshot restore`). The member directory is renamed into place at the end,
  * so an interrupted restore leaves a blank node and can be repeated.
  */
+
 import { isSharded, type Revision, type ShardState, TAG_KEY, toRevision } from "../../kv/index.ts";
-import { checkState, forceNewCluster, SnapshotImport } from "../../mvcc/index.ts";
+import {
+  checkState,
+  type Engine,
+  forceNewCluster,
+  SnapshotImport,
+  StateMachine,
+} from "../../mvcc/index.ts";
 import { type LogIndex, type Member, toClusterId, toNodeId } from "../../raft/index.ts";
 import type { Identity, StateSummary } from "../../replica/index.ts";
 import { BackupError, isRestored, readBackup, sealedValueOf } from "../backup-reader.ts";
@@ -26,8 +33,16 @@ export interface RestoreRequest extends BootstrapRequest {
   readonly beforeCommit: () => void;
 }
 
-/** The data to restore: the bytes of a backup file, or a stopped member's directory. */
+/** A state that was built from an archive. The restore closes its engine. */
+export interface BuiltState {
+  readonly engine: Engine;
+  /** The result of `chooseShard`. */
+  readonly sharding: ShardState | undefined;
+}
+
+/** The data to restore: an archive, the bytes of a backup file, or a stopped member's directory. */
 export type StateSource =
+  | { readonly type: "archive"; readonly build: (path: string) => Promise<BuiltState> }
   | {
       readonly type: "backup";
       readonly bytes: AsyncIterable<Uint8Array>;
@@ -52,13 +67,10 @@ export async function restoreMember(
   const unfinished = beginMember(realFiles, root);
   try {
     const path = `${unfinished}/${stateName(1)}`;
-    const { state, ...origin } =
-      source.type === "backup"
-        ? await fromBackup(path, request, source)
-        : await fromMember(path, request, source.member);
+    const { state, ...origin } = await restoreState(path, request, source);
     const { appliedIndex, appliedTerm, keys, revision } = state;
     const { incarnation, name, log } = request;
-    const sharding = source.type === "backup" ? state.settings.sharding : undefined;
+    const sharding = source.type === "member" ? undefined : state.settings.sharding;
     const clusterId = toClusterId((sharding?.map.shards[sharding.shard] ?? request).clusterId);
     const identity = { clusterId, nodeId: toNodeId(appliedIndex), incarnation, name };
     request.beforeCommit();
@@ -87,6 +99,26 @@ interface RestoredState {
   readonly salvaged?: SalvagedState;
 }
 
+async function restoreState(
+  path: string,
+  request: RestoreRequest,
+  source: StateSource,
+): Promise<RestoredState> {
+  if (source.type === "backup") return await fromBackup(path, request, source);
+  if (source.type === "member") return await fromMember(path, request, source.member);
+  const { engine, sharding: chosen } = await source.build(path);
+  try {
+    const { summary } = StateMachine.open(engine);
+    // At one revision, a lease may have keys outside the span that shard 0 knows.
+    const sharding = chosen
+      ? { ...chosen, shardedAt: summary.appliedIndex }
+      : restoreOnlyShard(summary.settings.sharding, request);
+    return { state: found(engine, request, { ...summary, sharding }) };
+  } finally {
+    await engine.close();
+  }
+}
+
 async function fromBackup(
   path: string,
   request: RestoreRequest,
@@ -109,7 +141,10 @@ function fromMember(
   return member.salvage(path, async (engine, salvaged) => {
     const summary = await checkState(engine, request.onValue);
     const sharding = salvageShard(summary, request);
-    return { state: found(engine, request, { ...summary, sharding }), salvaged };
+    return {
+      state: found(engine, request, { ...summary, sharding, keepsDemotion: true }),
+      salvaged,
+    };
   });
 }
 
@@ -126,14 +161,15 @@ function salvageShard(
 }
 
 function found(
-  engine: RocksEngine,
+  engine: Engine,
   request: RestoreRequest,
-  old: StateSummary & { readonly sharding: ShardState | undefined },
+  old: StateSummary & { readonly sharding: ShardState | undefined; readonly keepsDemotion?: true },
 ): StateSummary {
   return forceNewCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
     revision: toRevision(request.revisionAfter(old.revision)),
     sharding: old.sharding,
+    keepsDemotion: old.keepsDemotion === true,
   });
 }
 

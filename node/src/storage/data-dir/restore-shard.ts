@@ -23,7 +23,12 @@ export interface ShardChoice {
  * @throws BackupError if the backup doesn't have the expected shards
  */
 export function chooseShard(
-  { fields, shards }: BackupHeader,
+  {
+    fields,
+    shards,
+  }: Pick<BackupHeader, "fields"> & {
+    readonly shards: { readonly states: readonly ShardState[] } | null;
+  },
   choice: ShardChoice | undefined,
   revision: number,
 ): ShardState | undefined {

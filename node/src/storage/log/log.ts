@@ -150,6 +150,12 @@ export class SegmentedLog {
     return this.#segments.reduce((sum, segment) => sum + segment.fileBytes, 0);
   }
 
+  /** How much of `bytesMax`, or of the limit on frames, is in use. */
+  share(bytesMax: number): number {
+    const frames = this.#segments.reduce((sum, segment) => sum + segment.frames, 0);
+    return Math.max(this.bytes / bytesMax, frames / FRAMES_MAX);
+  }
+
   /** The index up to which the log must be trimmed to fit in `bytesMax` and `framesMax`. */
   indexBeyond(bytesMax: number, framesMax: number = FRAMES_MAX): number {
     let { bytes } = this;

@@ -79,6 +79,7 @@ export interface StateAccess {
 
 export interface StorageGauges {
   readonly logBytes: number;
+  readonly logShare?: number;
   readonly stateBytes: number;
   readonly excess: StorageExcess;
   /** See mvcc/read/prefix-usage.ts; null: nothing is counted. */

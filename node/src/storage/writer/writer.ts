@@ -327,6 +327,7 @@ export class Writer {
     if (usage?.isReading !== true) this.#countedUsage = usage;
     const gauges = {
       logBytes: this.#data.log.bytes,
+      logShare: this.#data.logShare,
       stateBytes: this.#data.engine.approximateBytes(),
       excess: this.#excess,
       usage: this.#usage,

@@ -1,0 +1,154 @@
+/**
+ * Lists what an archive has of one shard. The bucket is the only catalog. Memory grows with the
+ * number of hours and gaps, not with the number of segments.
+ */
+import {
+  type FullBackup,
+  fullName,
+  type LogRange,
+  type Marker,
+  markerName,
+  type NameFormat,
+  type Segment,
+  type StateSample,
+  sampleName,
+  segmentName,
+} from "./names.ts";
+import { mergeRanges } from "./periods.ts";
+import type { ObjectStore } from "./ports.ts";
+
+/** A directory of segments, with their lowest and highest index. */
+export interface LogDirectory {
+  readonly path: string;
+  readonly first: number;
+  readonly last: number;
+  /** Without the segments that are marked as damaged. */
+  readonly ranges: readonly LogRange[];
+}
+
+/** All lists are sorted, oldest first. */
+export interface Catalog {
+  readonly directory: string;
+  readonly ranges: readonly LogRange[];
+  readonly logDirectories: readonly LogDirectory[];
+  /** Complete, and marked neither as damaged nor as expired. */
+  readonly fulls: readonly FullBackup[];
+  readonly manifests: readonly FullBackup[];
+  readonly samples: readonly StateSample[];
+  readonly markers: readonly Marker[];
+}
+
+/** Parses the names in a directory, and ignores foreign ones. The result is sorted by name. */
+export async function listNames<T>(
+  store: ObjectStore,
+  directory: string,
+  format: NameFormat<T>,
+): Promise<readonly (T & { readonly objectBytes: number })[]> {
+  const { objects } = await store.list(directory);
+  return objects
+    .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+    .flatMap(({ name, bytes }) => {
+      const value = format.read(name);
+      return value === null ? [] : [{ ...value, objectBytes: bytes }];
+    });
+}
+
+export function idsMarked(markers: readonly Marker[], type: "damaged" | "expired"): Set<string> {
+  return new Set(markers.flatMap((one) => (one.type === type ? [one.id] : [])));
+}
+
+/** The highest index in any object, usable or not. */
+export function lastIndexOf({ logDirectories, manifests }: Catalog): number {
+  return logDirectories.reduce(
+    (most, { last }) => Math.max(most, last),
+    manifests.at(-1)?.index ?? 0,
+  );
+}
+
+/** A new leader, or one whose clock is behind, may add to the previous hour. */
+const OPEN_DIRECTORIES = 2;
+
+/** Remembers what no longer changes, so that a repeated listing costs few requests. */
+export class CatalogReader {
+  readonly #store: ObjectStore;
+  readonly #directory: string;
+  /** null: it's empty. Some servers keep listing such a directory. */
+  #closed = new Map<string, LogDirectory | null>();
+  #completeIds = new Set<string>();
+  #damaged = "";
+
+  constructor(store: ObjectStore, directory: string) {
+    this.#store = store;
+    this.#directory = directory;
+  }
+
+  /** Makes the next `read` notice objects that have disappeared. */
+  forget(): void {
+    this.#closed = new Map([...this.#closed].filter(([, known]) => known === null));
+    this.#completeIds.clear();
+  }
+
+  markers(): Promise<readonly Marker[]> {
+    return listNames(this.#store, `${this.#directory}/markers`, markerName);
+  }
+
+  /** Lists in the reverse order of the writes, so it never sees an object without its basis. */
+  async read(): Promise<Catalog> {
+    const [store, directory] = [this.#store, this.#directory];
+    const markers = await this.markers();
+    const [damaged, expired] = [idsMarked(markers, "damaged"), idsMarked(markers, "expired")];
+    if ([...damaged].join() !== this.#damaged) this.forget();
+    this.#damaged = [...damaged].join();
+    const manifests = await listNames(store, `${directory}/full`, fullName);
+    const fulls = await this.#complete(
+      manifests.filter(({ id }) => !damaged.has(id) && !expired.has(id)),
+    );
+    const logDirectories = await this.#readLog(damaged);
+    const samples = await listNames(store, `${directory}/states`, sampleName);
+    const ranges = mergeRanges(logDirectories.flatMap((one) => one.ranges));
+    return { directory, ranges, logDirectories, fulls, manifests, samples, markers };
+  }
+
+  async #complete(manifests: readonly FullBackup[]): Promise<readonly FullBackup[]> {
+    const ids = new Set<string>();
+    for (const { id, parts } of manifests) {
+      const path = `${this.#directory}/parts/${id}`;
+      if (this.#completeIds.has(id) || (await this.#store.list(path)).objects.length >= parts)
+        ids.add(id);
+    }
+    this.#completeIds = ids;
+    return manifests.filter(({ id }) => ids.has(id));
+  }
+
+  async #readLog(damaged: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
+    const { directories } = await this.#store.list(`${this.#directory}/log`);
+    const found = new Map<string, LogDirectory | null>();
+    for (const name of directories.toSorted()) {
+      const path = `${this.#directory}/log/${name}`;
+      const known = this.#closed.get(name);
+      if (known !== undefined) found.set(name, known);
+      else
+        found.set(name, summarize(path, await listNames(this.#store, path, segmentName), damaged));
+    }
+    const all = [...found.values()].filter((one) => one !== null);
+    // By index, not by name: a wrong clock may have made a directory far in the future.
+    const open = all.toSorted((one, other) => one.last - other.last).slice(-OPEN_DIRECTORIES);
+    const paths = open.map(({ path }) => path);
+    const isClosed = (name: string): boolean =>
+      paths.length > 0 && paths.every((path) => `${this.#directory}/log/${name}` < path);
+    this.#closed = new Map([...found].filter(([name]) => isClosed(name)));
+    return all.sort((one, other) => one.first - other.first);
+  }
+}
+
+function summarize(
+  path: string,
+  segments: readonly Segment[],
+  damaged: ReadonlySet<string>,
+): LogDirectory | null {
+  const [oldest] = segments;
+  if (oldest === undefined) return null;
+  const last = segments.reduce((most, one) => Math.max(most, one.last), 0);
+  const ranges = mergeRanges(segments.filter(({ id }) => !damaged.has(id)));
+  return { path, first: oldest.first, last, ranges };
+}

@@ -1,0 +1,44 @@
+/**
+ * Continuous backups (docs/adr/0015-continuous-backups.md). write/ runs on the leader, and read/
+ * in the backup tool. Like the replica, this layer does I/O only through its ports.
+ */
+
+export { type Catalog, idsMarked } from "./catalog.ts";
+export {
+  type FullBackup,
+  fullPath,
+  type Marker,
+  markerPath,
+  segmentPath,
+  TIMELINES,
+  timelineName,
+} from "./names.ts";
+export { DamageError, NO_BYTES, readObject, timeOf } from "./objects.ts";
+export { type Chain, chainsOf, compareTo, includes, notRestorable } from "./periods.ts";
+export {
+  type Archive,
+  ArchiveError,
+  type Listing,
+  type ObjectCipher,
+  type ObjectStore,
+  type RecoverableKey,
+} from "./ports.ts";
+export { type LogPiece, listSegments, readFull, readLog } from "./read/downloads.ts";
+export { checkLayout, type RestoredShard, readLayout } from "./read/layout.ts";
+export {
+  endMsOf,
+  endsInGap,
+  isDemoted,
+  pinTarget,
+  type StoreCatalog,
+  summarize,
+  Timelines,
+} from "./read/timelines.ts";
+export {
+  Archiver,
+  BACKUP_ACTIONS,
+  type BackupAction,
+  combineReports,
+  type ShardReport,
+} from "./write/archiver.ts";
+export type { ArchiverOptions, Destination } from "./write/setup.ts";

@@ -1,0 +1,149 @@
+/** Which points can be restored, given the names in an archive. Pure. */
+
+import type { RestorablePeriod, RestorePoint, RestoreTarget } from "@kvcluster/protocol";
+import { describePoint } from "@kvcluster/protocol";
+import type { FullBackup, LogRange, StateSample } from "./names.ts";
+import { ArchiveError } from "./ports.ts";
+
+const BEGINNING: RestorePoint = { revision: 0, timeMs: 0 };
+const END: RestorePoint = { revision: Number.MAX_SAFE_INTEGER, timeMs: Number.MAX_SAFE_INTEGER };
+
+/** Both oldest first. No two ranges touch. */
+export interface Coverage {
+  readonly ranges: readonly LogRange[];
+  readonly fulls: readonly FullBackup[];
+}
+
+/** Full backups, and all entries from the first of them up to `last`. */
+export interface Chain extends RestorablePeriod {
+  readonly fulls: readonly FullBackup[];
+  /** A state that has applied at least this index can continue with the entries. */
+  readonly base: number;
+  readonly last: number;
+}
+
+function combine(pick: typeof Math.min, one: RestorePoint, other: RestorePoint): RestorePoint {
+  return { revision: pick(one.revision, other.revision), timeMs: pick(one.timeMs, other.timeMs) };
+}
+
+export function pointOf({ revision, timeMs }: RestorePoint): RestorePoint {
+  return { revision, timeMs };
+}
+
+/** Joins ranges that overlap or touch. Overlaps are normal after a change of the leader. */
+export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
+  const merged: LogRange[] = [];
+  for (const range of ranges.toSorted((one, other) => one.first - other.first)) {
+    const previous = range.first <= (merged.at(-1)?.last ?? -2) + 1 ? merged.pop() : undefined;
+    const { first, revision } = previous ?? range;
+    const { last, timeMs, demotedAt } = previous && previous.last > range.last ? previous : range;
+    merged.push({ first, last, timeMs, demotedAt, revision: Math.max(revision, range.revision) });
+  }
+  return merged;
+}
+
+/** The range whose entries continue a state that has applied `index`, or end there. */
+export function rangeAt(ranges: readonly LogRange[], index: number): LogRange | undefined {
+  return ranges.find(({ first, last }) => first <= index + 1 && index <= last);
+}
+
+export function chainsOf({ ranges, fulls }: Coverage): readonly Chain[] {
+  const chains = new Map<number, Chain & { readonly fulls: FullBackup[] }>();
+  for (const full of fulls) {
+    const range = rangeAt(ranges, full.index) ?? {
+      ...full,
+      first: full.index + 1,
+      last: full.index,
+    };
+    const { first, last } = range;
+    const chain = chains.get(last) ?? {
+      from: pointOf(full),
+      fulls: [] as FullBackup[],
+      base: first - 1,
+      last,
+    };
+    chain.fulls.push(full);
+    chains.set(last, { ...chain, to: combine(Math.max, full, range) });
+  }
+  return [...chains.values()];
+}
+
+export function periodsOf(coverage: Coverage): readonly RestorablePeriod[] {
+  return chainsOf(coverage).map(({ from, to }) => ({ from, to }));
+}
+
+/** Negative if the point is before the target, and positive if it's after it. */
+export function compareTo(point: RestorePoint, target: RestoreTarget): number {
+  if (target.type === "latest") return -1;
+  return target.type === "time" ? point.timeMs - target.timeMs : point.revision - target.revision;
+}
+
+export function includes({ from, to }: RestorablePeriod, target: RestoreTarget): boolean {
+  return target.type === "latest" || (compareTo(from, target) <= 0 && compareTo(to, target) >= 0);
+}
+
+/** When each further shard may have been part of the store, by its directory. */
+export function membershipsOf(samples: readonly StateSample[]): Map<string, RestorablePeriod> {
+  const memberships = new Map<string, RestorablePeriod>();
+  for (const [at, { shards, since }] of samples.entries()) {
+    const to = pointOf(samples[at + 1] ?? END);
+    for (const shard of shards)
+      memberships.set(shard, { from: memberships.get(shard)?.from ?? since, to });
+  }
+  return memberships;
+}
+
+/**
+ * Limits the periods of a store to those for which one further shard is restorable or not needed.
+ * Idle shards can agree on a revision without a time in common. Such a period's times are reversed.
+ */
+export function restrict(
+  periods: readonly RestorablePeriod[],
+  shard: readonly RestorablePeriod[],
+  { from, to }: RestorablePeriod = { from: BEGINNING, to: END },
+): readonly RestorablePeriod[] {
+  const before = { from: BEGINNING, to: { revision: from.revision - 1, timeMs: from.timeMs - 1 } };
+  const allowed: RestorablePeriod[] = [];
+  for (const next of [before, ...shard, { from: to, to: END }]) {
+    const last = allowed.at(-1);
+    if (last && next.from.revision <= last.to.revision && next.from.timeMs <= last.to.timeMs)
+      allowed[allowed.length - 1] = {
+        from: combine(Math.min, last.from, next.from),
+        to: combine(Math.max, last.to, next.to),
+      };
+    else allowed.push(next);
+  }
+  return periods
+    .flatMap((one) =>
+      allowed.map((other) => ({
+        from: combine(Math.max, one.from, other.from),
+        to: combine(Math.min, one.to, other.to),
+      })),
+    )
+    .filter((one) => one.from.revision <= one.to.revision);
+}
+
+/** The periods that can be restored both by revision and by time. */
+export function advertised(periods: readonly RestorablePeriod[]): readonly RestorablePeriod[] {
+  return periods.filter(({ from, to }) => from.timeMs <= to.timeMs);
+}
+
+/** The error for a target that no period includes. It names the nearest points. */
+export function notRestorable(
+  periods: readonly RestorablePeriod[],
+  target: RestoreTarget,
+): ArchiveError {
+  const usable = target.type === "time" ? advertised(periods) : periods;
+  const before = usable.findLast(({ to }) => compareTo(to, target) < 0)?.to;
+  const after = usable.find(({ from }) => compareTo(from, target) > 0)?.from;
+  const nearest = [before, after].flatMap((one) => (one ? [describePoint(one)] : []));
+  if (nearest.length === 0)
+    return new ArchiveError("ARCHIVE_GAP", "the archive has no complete full backup of the store");
+  const side = before ? "after the end of the archive" : "before the oldest full backup";
+  const where = nearest.length === 2 ? "in a gap of the archive" : side;
+  const problem =
+    target.type === "latest"
+      ? "the latest entries can't be restored, because objects are missing or damaged"
+      : `the ${target.type} is ${where}`;
+  return new ArchiveError("ARCHIVE_GAP", `${problem}; restore to ${nearest.join(" or to ")}`);
+}

@@ -1,0 +1,141 @@
+/**
+ * Which shards a store had at a target, and which keys each of them owned. Shards are restored by
+ * separate processes, and all of them must derive the same layout. A shard's state is by definition
+ * the result of its replay. Samples save that replay unless the state changed near the target.
+ */
+import type { RestoreTarget } from "@kvcluster/protocol";
+import { ByteReader } from "../../codec/index.ts";
+import {
+  covers,
+  encloses,
+  fingerprintOf,
+  firstShardState,
+  isSharded,
+  newestMap,
+  restoreShards,
+  type ShardState,
+  shardStateFormat,
+} from "../../kv/index.ts";
+import { type Catalog, CatalogReader } from "../catalog.ts";
+import { directoryOf, samplePath } from "../names.ts";
+import { DamageError, readObject } from "../objects.ts";
+import { compareTo } from "../periods.ts";
+import { type Archive, ArchiveError } from "../ports.ts";
+import type { StoreCatalog } from "./timelines.ts";
+
+export interface RestoredShard {
+  readonly catalog: Catalog;
+  /** As `restoreShards` returns it. undefined: the store isn't sharded. */
+  readonly state: ShardState | undefined;
+}
+
+export interface LayoutRequest {
+  readonly archive: Archive;
+  readonly store: StoreCatalog;
+  readonly target: RestoreTarget;
+  /** Builds a shard up to the target, and returns only its state. */
+  replay(catalog: Catalog): Promise<ShardState | undefined>;
+}
+
+/** @returns the shards by number. @throws ArchiveError */
+export async function readLayout(request: LayoutRequest): Promise<readonly RestoredShard[]> {
+  const { archive, store, target } = request;
+  const home = await stateAt(request, store.home);
+  if (home === undefined || !isSharded(home)) return [{ catalog: store.home, state: undefined }];
+  const shards = [{ catalog: store.home, state: home }];
+  let { map } = home;
+  for (let entry = map.shards[1]; entry !== undefined; entry = map.shards[shards.length]) {
+    const directory = directoryOf(entry.clusterId);
+    const catalog =
+      store.catalogs.get(directory) ?? (await new CatalogReader(archive.store, directory).read());
+    const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);
+    shards.push({ catalog, state });
+    // At one revision, another shard may know of more shards than shard 0 does.
+    if (state.map.shards.length >= map.shards.length) map = newestMap([map, state.map]);
+  }
+  // An idle store can change its map without a revision, so readers may see different versions.
+  const states = shards.map(({ state }) => ({ ...state, map: { ...map, version: 1 } }));
+  const prefixes = [...new Set(shards.flatMap(({ state }) => state.map.prefixes))].sort();
+  const settled = (target.type === "time" ? states : finishMoves(states)).map((one) => ({
+    ...one,
+    map: { ...one.map, prefixes },
+  }));
+  const restored = restoreShards(settled);
+  const copies =
+    target.type === "time" ? [] : settled.flatMap(({ incoming }) => incoming?.move ?? []);
+  if (!restored.incomplete.every((range) => copies.some((move) => encloses(move, range)))) {
+    const why =
+      "a range was moving at that moment, and the shards' clocks disagree about its owner";
+    throw new ArchiveError("ARCHIVE_GAP", `${why}: restore to a revision or to another time`);
+  }
+  return shards.map(({ catalog }, number) => ({ catalog, state: restored.states[number] }));
+}
+
+/**
+ * A release has a higher revision than the whole copy. So at a revision that includes the release,
+ * the target has the range, even if its own writes have passed that revision before the adoption.
+ */
+function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
+  return states.map((state) => {
+    if (state.incoming === null) return state;
+    const { id, from, start, end } = state.incoming.move;
+    const released = states[from]?.past.find(({ move }) => move === id);
+    if (released === undefined) return state;
+    const tenure = { start, end, since: released.until, source: from, restsUntilMs: 0 };
+    return { ...state, incoming: null, owned: [...state.owned, tenure] };
+  });
+}
+
+async function stateAt(
+  { archive, target, replay }: LayoutRequest,
+  catalog: Catalog,
+): Promise<ShardState | undefined> {
+  const { samples, directory } = catalog;
+  const base = samples.findLast((one) => compareTo(one, target) <= 0);
+  const later = samples.filter(
+    (one) => compareTo(one, target) > 0 && compareTo(one.since, target) <= 0,
+  );
+  if (base === undefined) return later.length === 0 ? undefined : await replay(catalog);
+  const states: ShardState[] = [];
+  try {
+    for (const sample of [base, ...later]) {
+      const plain = await readObject(archive, samplePath(directory, sample), { ...sample, id: "" });
+      states.push(shardStateFormat.read(new ByteReader(plain)));
+    }
+  } catch (error) {
+    // An old sample may outlive its key.
+    const lacksKey = error instanceof ArchiveError && error.code === "ARCHIVE_KEY_MISSING";
+    if (!(error instanceof DamageError || lacksKey)) throw error;
+    return await replay(catalog);
+  }
+  return new Set(states.map(fingerprintOf)).size === 1 ? states[0] : await replay(catalog);
+}
+
+/**
+ * Confirms the layout with a shard's replayed state, so that a missing sample can't lose keys.
+ * @throws ArchiveError ARCHIVE_DAMAGED
+ */
+export function checkLayout(
+  { catalog, state }: RestoredShard,
+  replayed: ShardState | undefined,
+): void {
+  if (state === undefined ? !isSharded(replayed) : agrees(state, replayed)) return;
+  const what = `objects in ${catalog.directory}/states are missing`;
+  throw new ArchiveError("ARCHIVE_DAMAGED", `${what}: put them back, or restore another point`);
+}
+
+function agrees(
+  { shard, map, owned, garbage }: ShardState,
+  replayed: ShardState | undefined,
+): boolean {
+  const actual = replayed ?? firstShardState(shard, map);
+  const stored = [
+    ...actual.owned,
+    ...actual.garbage,
+    ...(actual.incoming ? [actual.incoming.move] : []),
+  ];
+  return (
+    owned.every((one) => covers(stored, one)) &&
+    actual.owned.every((one) => covers([...owned, ...garbage], one))
+  );
+}

@@ -1,0 +1,110 @@
+/**
+ * Deletes what a shard's archive no longer has to keep. A full backup first expires, and its parts
+ * and segments stay for a grace period, so that running restores finish. Each pass starts from the
+ * bucket's names alone, so it can be interrupted anywhere.
+ */
+import { type Catalog, idsMarked, listNames } from "./catalog.ts";
+import {
+  type FullBackup,
+  fullPath,
+  type Marker,
+  markerPath,
+  samplePath,
+  segmentName,
+  timeOfId,
+} from "./names.ts";
+import { NO_BYTES } from "./objects.ts";
+import type { ObjectStore } from "./ports.ts";
+
+const TEST_MARKERS_KEPT = 10;
+
+export interface RetentionPolicy {
+  readonly retentionMs: number;
+  readonly fullBackupsMin: number;
+  readonly graceMs: number;
+}
+
+export interface RetentionPlan {
+  readonly expiring: readonly FullBackup[];
+  /** Of all full backups whose parts stay. */
+  readonly keptIds: ReadonlySet<string>;
+  /** Entries from this index on stay, and those that the last successful test has replayed. */
+  readonly keptFrom: number;
+  readonly tested: { readonly first: number; readonly last: number } | null;
+  /** No state from before this index is needed. */
+  readonly oldestIndex: number;
+  readonly obsoleteMarkers: readonly Marker[];
+  /** Parts without a manifest that are older than this were abandoned. */
+  readonly abandonedBeforeMs: number;
+}
+
+/** Pure. @returns null if there is no usable full backup, in which case nothing may be deleted */
+export function planRetention(
+  { fulls, manifests, markers }: Catalog,
+  policy: RetentionPolicy,
+  nowMs: number,
+): RetentionPlan | null {
+  const firstRecent = fulls.findIndex(({ timeMs }) => timeMs > nowMs - policy.retentionMs);
+  const beforePeriod = (firstRecent < 0 ? fulls.length : firstRecent) - 1;
+  const oldest = fulls[Math.max(0, Math.min(beforePeriod, fulls.length - policy.fullBackupsMin))];
+  if (oldest === undefined) return null;
+  const tests = markers.filter((one) => one.type === "tested");
+  const isUsable = (id: string): boolean => fulls.some((one) => one.id === id);
+  const passed = tests.findLast(({ error, id }) => error === "" && isUsable(id));
+  const testedFull = fulls.find(({ id }) => id === passed?.id);
+  const expiredIds = idsMarked(markers, "expired");
+  const listed = manifests.filter(({ id }) => !expiredIds.has(id));
+  const expiring = listed.slice(0, listed.indexOf(oldest)).filter((one) => one !== testedFull);
+  const abandonedBeforeMs = nowMs - policy.graceMs;
+  const inGrace = markers.flatMap((one) =>
+    one.type === "expired" && one.timeMs > abandonedBeforeMs ? [one] : [],
+  );
+  const keptFrom = [...expiring, ...inGrace].reduce(
+    (least, one) => Math.min(least, one.index),
+    oldest.index,
+  );
+  const oldestIndex = Math.min(keptFrom, testedFull?.index ?? keptFrom);
+  const obsoleteMarkers = [
+    ...markers.filter((one) => one.type === "expired" && one.timeMs <= abandonedBeforeMs),
+    ...markers.filter((one) => one.type === "damaged" && one.index < oldestIndex),
+    ...tests.slice(0, -TEST_MARKERS_KEPT).filter((one) => one !== passed),
+  ];
+  const keptIds = new Set([...listed, ...inGrace].map(({ id }) => id));
+  const tested = testedFull && passed ? { first: testedFull.index, last: passed.index } : null;
+  return { expiring, keptIds, keptFrom, tested, oldestIndex, obsoleteMarkers, abandonedBeforeMs };
+}
+
+/** Marks the plan's full backups as expired. That hides them even if deletes are denied. */
+export async function expire(
+  store: ObjectStore,
+  { directory }: Catalog,
+  { expiring, timeMs }: Pick<RetentionPlan, "expiring"> & { readonly timeMs: number },
+): Promise<void> {
+  for (const { id, index } of expiring)
+    await store.put(markerPath(directory, { type: "expired", timeMs, id, index }), NO_BYTES);
+}
+
+/** The paths to delete, in order: manifests, then what they needed, and their markers last. */
+export async function* obsoletePaths(
+  store: ObjectStore,
+  catalog: Catalog,
+  plan: RetentionPlan,
+): AsyncGenerator<string, void> {
+  const { directory, manifests, samples } = catalog;
+  for (const full of manifests) if (!plan.keptIds.has(full.id)) yield fullPath(directory, full);
+  for (const id of (await store.list(`${directory}/parts`)).directories) {
+    if (plan.keptIds.has(id) || !(timeOfId(id) <= plan.abandonedBeforeMs)) continue;
+    const path = `${directory}/parts/${id}`;
+    for (const { name } of (await store.list(path)).objects) yield `${path}/${name}`;
+  }
+  const { tested, keptFrom } = plan;
+  for (const { path } of catalog.logDirectories.filter(({ first }) => first < keptFrom)) {
+    for (const segment of await listNames(store, path, segmentName)) {
+      const isTested = tested && segment.first <= tested.last && segment.last >= tested.first;
+      if (segment.last < keptFrom && !isTested) yield `${path}/${segmentName.write(segment)}`;
+    }
+  }
+  const earlier = samples.filter(({ index }) => index < plan.oldestIndex);
+  for (const sample of earlier.slice(0, -1)) yield samplePath(directory, sample);
+  for (const marker of plan.obsoleteMarkers) yield markerPath(directory, marker);
+}

@@ -1,0 +1,76 @@
+/** Uploads a snapshot without history as parts. Each is one request, which can be retried. */
+import type { SnapshotSource } from "../../replica/index.ts";
+import { nextChunk, sleep } from "../../shards/index.ts";
+import { createId, type FullBackup, partPath } from "../names.ts";
+import { encode, partFormat } from "../objects.ts";
+import { ArchiveError } from "../ports.ts";
+import type { EnabledSetup } from "./setup.ts";
+import type { Uploader } from "./uploader.ts";
+
+/** An open snapshot keeps old data on the disk, so a longer outage abandons the backup. */
+const PART_ATTEMPTS_MAX = 4;
+const RETRY_MS = 1000;
+
+type Setup = EnabledSetup & { readonly uploader: Uploader };
+
+/**
+ * @param onPart is called with the bytes so far; what it throws ends the backup
+ * @returns the backup, whose manifest the caller writes
+ */
+export async function uploadParts(
+  setup: Setup,
+  onPart: (bytes: number) => void,
+): Promise<FullBackup> {
+  const { storage, runtime, options, uploader } = setup;
+  const source = await new Promise<SnapshotSource>((resolve) =>
+    storage.openSnapshot(resolve, "backup"),
+  );
+  try {
+    const timeMs = Math.floor(runtime.wallMs());
+    const id = createId(timeMs, () => runtime.random());
+    for (let parts = 0, bytes = 0; ; parts += 1) {
+      const part = await readPart(source, options.objectBytes);
+      if (part === null)
+        return {
+          index: source.metadata.index,
+          revision: source.revision,
+          timeMs,
+          parts,
+          bytes,
+          id,
+        };
+      await putPart(setup, partPath(uploader.directory, id, parts), part);
+      bytes += part.length;
+      onPart(bytes);
+    }
+  } finally {
+    source.close();
+  }
+}
+
+async function readPart(source: SnapshotSource, bytesMin: number): Promise<Uint8Array | null> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  while (bytes < bytesMin) {
+    const chunk = await nextChunk(source);
+    if (chunk === null) break;
+    chunks.push(chunk);
+    bytes += 4 + chunk.length;
+  }
+  return chunks.length === 0 ? null : encode(partFormat, chunks, 4 + bytes);
+}
+
+async function putPart(
+  { uploader, runtime }: Setup,
+  path: string,
+  part: Uint8Array,
+): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await uploader.put(path, part);
+    } catch (error) {
+      if (!(error instanceof ArchiveError) || attempt === PART_ATTEMPTS_MAX) throw error;
+      await sleep(runtime, attempt * RETRY_MS);
+    }
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Uploads applied entries as segments, in order. It reads them from the Raft log, so it holds one
+ * segment in memory however long the bucket is down. Applied entries are committed, so an upload by
+ * a deposed leader is only a duplicate.
+ */
+import type { RestorePoint } from "@kvcluster/protocol";
+import { ByteWriter } from "../../codec/index.ts";
+import { type ArchiveState, fingerprintOf, shardStateFormat } from "../../kv/index.ts";
+import { type Entry, toLogIndex } from "../../raft/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
+import { createId, directoryOf, type LogRange, samplePath, segmentPath } from "../names.ts";
+import { encode, finishSegment, timeOf, writeEntry } from "../objects.ts";
+import { pointOf } from "../periods.ts";
+import type { EnabledSetup } from "./setup.ts";
+import type { Uploader } from "./uploader.ts";
+
+/** A read keeps the writer thread from appending, so it must be short. */
+const READ_BYTES_MAX = 256 * 1024;
+
+export interface LogEvents {
+  /** Once it's false, a backlog is left to the next leader. */
+  isLeader(): boolean;
+  onSegment(range: LogRange, bytes: number): void;
+  /** The log has lost entries that weren't archived. Called once for consecutive losses. */
+  onGap(): void;
+}
+
+export class LogArchiver {
+  /** Entries up to here are archived, or lost. */
+  index: number;
+  point: RestorePoint;
+  readonly #setup: EnabledSetup & { readonly uploader: Uploader };
+  readonly #events: LogEvents;
+  #queue: Promise<unknown> = Promise.resolve();
+  /** Of the last state sample. */
+  #fingerprint = "";
+  #isInGap = false;
+  /** The time of the oldest entry that isn't archived. */
+  #pendingSinceMs: number | null = null;
+
+  constructor(
+    setup: EnabledSetup & { readonly uploader: Uploader },
+    start: ArchiveState,
+    events: LogEvents,
+  ) {
+    this.#setup = setup;
+    this.#events = events;
+    this.index = start.index;
+    this.point = pointOf(start);
+  }
+
+  /** Call it at each tick, because it also notes when an entry begins to wait. */
+  lagMs(): number {
+    const nowMs = this.#setup.runtime.wallMs();
+    if (this.#state.appliedIndex > this.index) this.#pendingSinceMs ??= nowMs;
+    return Math.max(0, Math.floor(nowMs - (this.#pendingSinceMs ?? nowMs)));
+  }
+
+  /** Uploads everything that is applied now. Calls take turns. @throws ArchiveError */
+  flush(): Promise<void> {
+    const run = (): Promise<void> => this.#flush();
+    const done = this.#queue.then(run, run);
+    this.#queue = done;
+    return done;
+  }
+
+  get #state(): StateSummary {
+    return this.#setup.replica.status().state;
+  }
+
+  async #flush(): Promise<void> {
+    const goal = this.#state;
+    await this.#sampleState(goal);
+    while (this.index < goal.appliedIndex) {
+      await this.#uploadSegment(goal);
+      if (!this.#events.isLeader()) return;
+    }
+  }
+
+  /** Lets a restore of another shard learn this one's ranges without replaying it. */
+  async #sampleState({
+    settings: { sharding },
+    appliedIndex: index,
+    revision,
+  }: StateSummary): Promise<void> {
+    if (sharding === undefined || fingerprintOf(sharding) === this.#fingerprint) return;
+    const { uploader, runtime } = this.#setup;
+    const shards = sharding.map.shards.slice(1).map(({ clusterId }) => directoryOf(clusterId));
+    const sample = {
+      index,
+      revision,
+      timeMs: Math.floor(runtime.wallMs()),
+      since: this.point,
+      shards,
+    };
+    await uploader.put(samplePath(uploader.directory, sample), encode(shardStateFormat, sharding));
+    this.#fingerprint = fingerprintOf(sharding);
+  }
+
+  async #uploadSegment(goal: StateSummary): Promise<void> {
+    const { uploader, runtime } = this.#setup;
+    const { writer, last, latestMs } = await this.#readSegment(goal.appliedIndex);
+    if (last === this.index) {
+      // What remains of the backlog would be useless: no full backup precedes it.
+      if (!this.#isInGap) this.#events.onGap();
+      this.#isInGap = true;
+      this.index = goal.appliedIndex;
+      return;
+    }
+    // The state is known only at the goal.
+    const state = last === goal.appliedIndex ? goal : null;
+    const point = {
+      revision: (state ?? this.point).revision,
+      timeMs: latestMs || this.point.timeMs,
+    };
+    const range = {
+      first: this.index + 1,
+      last,
+      ...point,
+      demotedAt: state?.settings.demotedAt ?? 0,
+    };
+    const id = createId(runtime.wallMs(), () => runtime.random());
+    const plain = finishSegment(writer, state && state.hash >>> 0);
+    await uploader.put(segmentPath(uploader.directory, { ...range, id }), plain);
+    this.index = last;
+    this.point = point;
+    this.#isInGap = false;
+    this.#pendingSinceMs = last < this.#state.appliedIndex ? latestMs || null : null;
+    this.#events.onSegment(range, plain.length);
+  }
+
+  async #readSegment(goalIndex: number) {
+    const { storage, options } = this.#setup;
+    const bytesMax = Math.min(READ_BYTES_MAX, options.objectBytes);
+    let writer = new ByteWriter();
+    let [last, latestMs] = [this.index, 0];
+    while (last < goalIndex && writer.length < options.objectBytes) {
+      const entries = await new Promise<readonly Entry[]>((resolve) => {
+        storage.readEntries(toLogIndex(last + 1), toLogIndex(goalIndex), bytesMax, resolve);
+      });
+      if (entries.length === 0) break;
+      const isLarge = last === this.index && last + entries.length < goalIndex;
+      if (isLarge) writer = new ByteWriter(options.objectBytes + 2 * bytesMax);
+      for (const entry of entries) {
+        writeEntry(writer, entry);
+        const timeMs = timeOf(entry);
+        if (latestMs === 0 && timeMs > 0)
+          this.#pendingSinceMs = Math.min(timeMs, this.#pendingSinceMs ?? timeMs);
+        latestMs = Math.max(latestMs, timeMs);
+      }
+      last += entries.length;
+    }
+    return { writer, last, latestMs };
+  }
+}

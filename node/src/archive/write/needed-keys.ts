@@ -1,0 +1,39 @@
+/**
+ * Which encryption keys an archive needs. A key is needed until every full backup from the time of
+ * its use has been deleted. The list is replicated, so it's known while the bucket is down.
+ */
+import type { ArchiveState } from "../../kv/index.ts";
+import type { ArchiverSetup } from "./setup.ts";
+
+/** The keys that values in the state, or new objects, may be encrypted with. */
+export function keysInUse({ replica, keys }: ArchiverSetup): readonly string[] {
+  const { sealingKey } = replica.status().state.settings;
+  return [...new Set([...(sealingKey === null ? [] : [sealingKey.id]), ...keys.olderKeys])];
+}
+
+interface KeyFacts {
+  readonly inUse: readonly string[];
+  /** The applied index. */
+  readonly index: number;
+  /** No kept object is from before this entry. */
+  readonly oldestIndex: number;
+}
+
+export function keysAfter(
+  before: ArchiveState["keys"],
+  { inUse, index, oldestIndex }: KeyFacts,
+): ArchiveState["keys"] {
+  const retired = before
+    .filter(({ id }) => !inUse.includes(id))
+    .map(({ id, until }) => ({ id, until: until ?? index }))
+    .filter(({ until }) => until >= oldestIndex);
+  return [...retired, ...inUse.map((id) => ({ id, until: null }))];
+}
+
+export function keysNeeded(setup: ArchiverSetup): readonly string[] {
+  const { archive } = setup.replica.status().state.settings;
+  const isEnabled = setup.destination !== null;
+  if (archive?.clusterId !== setup.clusterId) return isEnabled ? setup.keys.ids : [];
+  const ids = [...archive.keys.map(({ id }) => id), ...archive.inheritedKeys];
+  return [...new Set(isEnabled ? [...ids, ...keysInUse(setup)] : ids)].sort();
+}

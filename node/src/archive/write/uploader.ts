@@ -1,0 +1,53 @@
+/** Encrypts and stores a shard's objects, but none before its timeline and its keys are stored. */
+import { listNames } from "../catalog.ts";
+import { directoryOf, TIMELINES, type Timeline, timelineName } from "../names.ts";
+import { NO_BYTES } from "../objects.ts";
+import type { EnabledSetup } from "./setup.ts";
+
+export class Uploader {
+  readonly directory: string;
+  readonly #setup: EnabledSetup;
+  readonly #timeline: Timeline;
+  /** The key names that were last checked, and that check. */
+  #prepared: { readonly names: string; readonly done: Promise<void> } | null = null;
+
+  constructor(setup: EnabledSetup, timeline: Timeline) {
+    this.#setup = setup;
+    this.#timeline = timeline;
+    this.directory = directoryOf(setup.clusterId);
+  }
+
+  /** Checks again before the next object, in case that someone has deleted a key. */
+  recheck(): void {
+    this.#prepared = null;
+  }
+
+  /** @throws ArchiveError */
+  async put(path: string, plain: Uint8Array): Promise<void> {
+    const { destination } = this.#setup;
+    // First, so that the keys below include the one that it uses.
+    const sealed = destination.cipher.seal(path, plain);
+    const names = destination
+      .recoverableKeys()
+      .map(({ name }) => name)
+      .join();
+    if (this.#prepared?.names !== names) this.#prepared = { names, done: this.#prepare() };
+    await this.#prepared.done.catch((error: unknown) => {
+      this.recheck();
+      throw error;
+    });
+    await destination.store.put(path, sealed);
+  }
+
+  async #prepare(): Promise<void> {
+    const { destination, shard, clusterId } = this.#setup;
+    const { store } = destination;
+    const keys = destination.recoverableKeys();
+    const timelines = await listNames(store, TIMELINES, timelineName);
+    if (shard === 0 && !timelines.some((one) => one.clusterId === clusterId))
+      await store.put(`${TIMELINES}/${timelineName.write(this.#timeline)}`, NO_BYTES);
+    const { objects } = await store.list(`${this.directory}/keys`);
+    for (const key of keys.filter(({ name }) => !objects.some((one) => one.name === name)))
+      await store.put(`${this.directory}/keys/${key.name}`, await key.encrypt());
+  }
+}

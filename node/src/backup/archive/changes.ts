@@ -1,0 +1,96 @@
+/** Lists what writes have done. Entries alone can't tell, so it replays them and reads events. */
+import type { ArchivedChange, JsonKey, RestoreTarget } from "@kvcluster/protocol";
+import { type Catalog, chainsOf, compareTo, Timelines } from "../../archive/index.ts";
+import { isVisibleEvent, toBound, toRevision } from "../../kv/index.ts";
+import { keyToJson } from "../../service/index.ts";
+import { type ArchivedState, EngineReader } from "../../storage/index.ts";
+import { createState, type Reader } from "./reader.ts";
+
+const DEFAULT_PERIOD_MS = 3_600_000;
+const KEYS_SHOWN_MAX = 5;
+const EVENT_BYTES_MAX = 256 * 1024;
+
+export interface ChangesQuery {
+  /** Exclusive. null: an hour before the end. */
+  readonly from: RestoreTarget | null;
+  readonly prefix: Uint8Array;
+  readonly isOnlyDeletes: boolean;
+  readonly limit: number;
+}
+
+/** The last `limit` matching revisions up to the reader's target, oldest first. Skips gaps. */
+export async function listChanges(reader: Reader, query: ChangesQuery): Promise<object> {
+  const store = await new Timelines(reader.store).select(reader.timeline, { type: "latest" });
+  const from = query.from ?? defaultStart(store.home, reader.target);
+  let changes: readonly ArchivedChange[] = [];
+  let count = 0;
+  const state = createState(reader, `${reader.scratch()}/0`);
+  const listen = (timesMs: ReadonlyMap<number, number>): void => {
+    const found = readChanges(state, timesMs, query).filter((one) => compareTo(one, from) > 0);
+    count += found.length;
+    changes = [...changes, ...found]
+      .sort((a, b) => a.timeMs - b.timeMs || a.revision - b.revision)
+      .slice(-query.limit);
+  };
+  for (const catalog of store.catalogs.values()) {
+    for (const chain of chainsOf(catalog)) {
+      if (compareTo(chain.to, from) <= 0 || compareTo(chain.from, reader.target) > 0) continue;
+      const first = Math.max(
+        0,
+        chain.fulls.findLastIndex((one) => compareTo(one, from) <= 0),
+      );
+      const end: RestoreTarget =
+        compareTo(chain.to, reader.target) < 0 ? { type: "latest" } : reader.target;
+      await state
+        .advance({ ...catalog, fulls: chain.fulls.slice(0, first + 1) }, end, listen)
+        .finally(() => state.close());
+    }
+  }
+  return { from, changes, omitted: count - changes.length };
+}
+
+function defaultStart({ fulls, ranges }: Catalog, end: RestoreTarget): RestoreTarget {
+  const near =
+    end.type === "revision" ? fulls.findLast((one) => compareTo(one, end) <= 0) : ranges.at(-1);
+  const endMs = end.type === "time" ? end.timeMs : (near?.timeMs ?? DEFAULT_PERIOD_MS);
+  return { type: "time", timeMs: endMs - DEFAULT_PERIOD_MS };
+}
+
+function readChanges(
+  state: ArchivedState,
+  timesMs: ReadonlyMap<number, number>,
+  { prefix, isOnlyDeletes }: ChangesQuery,
+): readonly ArchivedChange[] {
+  const [first] = timesMs.keys();
+  if (first === undefined) return [];
+  const {
+    revision: last,
+    settings: { sharding },
+  } = state.built.machine.summary;
+  const history = new EngineReader(state.built.engine);
+  const changes = new Map<number, { puts: number; deletes: number; keys: JsonKey[] }>();
+  for (let next = { revision: toRevision(first), sub: 0 }; next.revision <= last; ) {
+    const page = history.events(next, EVENT_BYTES_MAX, "retained");
+    next =
+      page.type === "events"
+        ? page.next
+        : { revision: toRevision(Math.max(page.revision, next.revision + 1)), sub: 0 };
+    for (const { key, type, revision } of page.type === "events" ? page.events : []) {
+      if (
+        (isOnlyDeletes && type === "put") ||
+        Buffer.compare(key.subarray(0, prefix.length), prefix) !== 0
+      )
+        continue;
+      if (sharding !== undefined && !isVisibleEvent(sharding, toBound(key), revision)) continue;
+      const change = changes.get(revision) ?? { puts: 0, deletes: 0, keys: [] };
+      changes.set(revision, change);
+      change[`${type}s`] += 1;
+      if (change.keys.length < KEYS_SHOWN_MAX) change.keys.push(keyToJson(key));
+    }
+  }
+  return [...changes].map(([revision, change]) => ({
+    revision,
+    timeMs: timesMs.get(revision) ?? 0,
+    ...change,
+  }));
+}

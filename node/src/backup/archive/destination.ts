@@ -1,0 +1,140 @@
+/** Connects a node's archiver to its bucket, keys and schedule. Loaded only with `backup.url`. */
+import { createHash } from "node:crypto";
+import { Encrypter } from "age-encryption";
+import { Cron } from "croner";
+import {
+  ArchiveError,
+  type Destination,
+  type ObjectStore,
+  type RecoverableKey,
+} from "../../archive/index.ts";
+import type { Config } from "../../config/index.ts";
+import { type Encryption, type KeyRing, KmsPlugin, wrapKey } from "../../crypto/index.ts";
+import { openStore } from "../stores/open-store.ts";
+import { keyMissing, openObject, sealObject } from "./object-cipher.ts";
+
+export interface RequestCount {
+  readonly call: keyof ObjectStore;
+  readonly outcome: "ok" | "error";
+  readonly count: number;
+}
+
+export interface CountedDestination extends Destination {
+  requests(): readonly RequestCount[];
+}
+
+/**
+ * The times of a five-field cron schedule. A daily one fires once on each day of a clock change.
+ * @throws Error if the schedule or the time zone is invalid
+ */
+export function parseSchedule(schedule: string, timezone: string): Destination["nextFullMs"] {
+  const cron = new Cron(schedule, { timezone, mode: "5-part" });
+  const next = (timeMs: number): number | null => {
+    let run = cron.nextRun(new Date(timeMs));
+    // In the hour that repeats, the next time on the clock may lie in the first pass.
+    while (run !== null && run.getTime() <= timeMs) run = cron.nextRun(run);
+    return run?.getTime() ?? null;
+  };
+  next(Date.now());
+  return next;
+}
+
+function checked<T>(setting: string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new ArchiveError("BACKUP_SETTING_INVALID", `backup.${setting}: ${reason}`, { cause });
+  }
+}
+
+function parseSettings({ url, fullSchedule, timeZone, recoveryKeys }: Config["backup"]) {
+  const encrypter = new Encrypter();
+  for (const recipient of recoveryKeys)
+    checked("recoveryKeys", () => encrypter.addRecipient(recipient));
+  const nextFullMs = checked("fullSchedule or timeZone", () =>
+    parseSchedule(fullSchedule, timeZone),
+  );
+  return { encrypter, nextFullMs, store: checked("url", () => openStore(url)) };
+}
+
+/** A wrong backup setting must not stop the store. It fails each request, and so gets reported. */
+export function openDestination(config: Config, encryption: Encryption): CountedDestination {
+  let parsed: ReturnType<typeof parseSettings> | undefined;
+  const settings = () => {
+    parsed ??= parseSettings(config.backup);
+    return parsed;
+  };
+  return {
+    ...countRequests(() => settings().store),
+    nextFullMs: (timeMs) => parsed?.nextFullMs(timeMs) ?? null,
+    recoverableKeys: () =>
+      recoverableKeys(config, encryption.ring, (text) => settings().encrypter.encrypt(text)),
+    cipher: {
+      seal: (path, plain) =>
+        sealObject({ ring: encryption.ring, keyId: encryption.sealingKeyId }, path, plain),
+      open: (path, sealed) =>
+        openObject(
+          async (key) => {
+            const { ring } = encryption;
+            if (ring.id === key.ringId && ring.keys.has(key.keyId)) return ring;
+            throw keyMissing(key, `this node can't authenticate ${path}`);
+          },
+          path,
+          sealed,
+        ),
+    },
+  };
+}
+
+function countRequests(inner: () => ObjectStore): Pick<CountedDestination, "store" | "requests"> {
+  const counts = (["put", "get", "list", "delete"] as const).flatMap((call) =>
+    (["ok", "error"] as const).map((outcome) => ({ call, outcome, count: 0 })),
+  );
+  const counted = async <T>(call: keyof ObjectStore, send: () => Promise<T>): Promise<T> => {
+    let outcome = "error";
+    try {
+      const result = await send();
+      outcome = "ok";
+      return result;
+    } finally {
+      for (const one of counts) if (one.call === call && one.outcome === outcome) one.count += 1;
+    }
+  };
+  const store: ObjectStore = {
+    put: (path, bytes) => counted("put", () => inner().put(path, bytes)),
+    get: (path) => counted("get", () => inner().get(path)),
+    list: (path) => counted("list", () => inner().list(path)),
+    delete: (path) => counted("delete", () => inner().delete(path)),
+  };
+  return { store, requests: () => counts };
+}
+
+/** Each object is a key ring file with one key: an age file, or with the key wrapped by the KMS. */
+function recoverableKeys(
+  { backup, keyService }: Config,
+  ring: KeyRing,
+  encrypt: (text: string) => Promise<Uint8Array>,
+): readonly RecoverableKey[] {
+  const recipients = createHash("sha256")
+    .update(backup.recoveryKeys.toSorted().join())
+    .digest("hex");
+  return [...ring.keys].flatMap(([keyId, key]) => {
+    const file = (encoded: string): string =>
+      JSON.stringify({ version: 1, id: ring.id, active: keyId, keys: { [keyId]: encoded } });
+    const wrap = async (): Promise<Uint8Array> =>
+      Buffer.from(
+        file(
+          await wrapKey(new KmsPlugin(keyService.socket), { ringId: ring.id, keyId }, key.export()),
+        ),
+      );
+    const sealed = {
+      name: `${keyId}.${recipients.slice(0, 16)}.age`,
+      encrypt: () => encrypt(file(key.export().toString("base64"))),
+    };
+    return [
+      ...(backup.recoveryKeys.length === 0 ? [] : [sealed]),
+      ...(keyService.socket === "" ? [] : [{ name: `${keyId}.kms`, encrypt: wrap }]),
+    ];
+  });
+}

@@ -1,0 +1,101 @@
+/** The commands of the backup tool that read no backup. */
+import { randomBytes } from "node:crypto";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import {
+  ArchiveError,
+  endMsOf,
+  type ObjectStore,
+  TIMELINES,
+  Timelines,
+  timelineName,
+} from "../../archive/index.ts";
+import { createPrivateFile } from "../../crypto/index.ts";
+import type { Reader } from "./reader.ts";
+
+/** A running cluster archives an entry every minute. */
+const ACTIVE_MS = 600_000;
+
+/** Writes an identity file as `age-keygen` does. It never replaces a file. */
+export async function generateRecoveryKey(file: string): Promise<{ readonly recipient: string }> {
+  const identity = await generateX25519Identity();
+  const recipient = await identityToRecipient(identity);
+  createPrivateFile(file, `# public key: ${recipient}\n${identity}\n`);
+  return { recipient };
+}
+
+/** Tries and times each call that a cluster makes. @throws ArchiveError */
+export async function checkStore(store: ObjectStore): Promise<object> {
+  const bytes = randomBytes(16);
+  const name = bytes.toString("hex");
+  const path = `checks/${name}`;
+  const timed = async (call: string, isRight: () => Promise<boolean>): Promise<number> => {
+    const startedMs = performance.now();
+    if (await isRight()) return Math.ceil(performance.now() - startedMs);
+    throw new ArchiveError("ARCHIVE_DAMAGED", `the server returned a wrong result for a ${call}`);
+  };
+  return {
+    putMs: await timed("put", () => store.put(path, bytes).then(() => true)),
+    getMs: await timed("get", async () => bytes.equals((await store.get(path)) ?? Buffer.of())),
+    listMs: await timed("list", async () =>
+      (await store.list("checks")).objects.some((one) => one.name === name),
+    ),
+    deleteMs: await timed("delete", () => store.delete(path).then(() => true)),
+  };
+}
+
+async function* walk(
+  store: ObjectStore,
+  directory: string,
+): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
+  const { objects, directories } = await store.list(directory);
+  for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
+  // The manifests in full/ go first, and the samples in states/, which name the shards, last.
+  for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
+}
+
+/** Deletes a timeline. It can be repeated after an interruption. */
+export async function pruneTimeline(
+  reader: Reader,
+  flags: { readonly isDryRun: boolean; readonly isForced: boolean },
+): Promise<object> {
+  const { store } = reader;
+  const timelines = new Timelines(store);
+  const pruned = await timelines.select(reader.timeline, reader.target);
+  const others = (await timelines.readAll()).filter(
+    ({ clusterId }) => clusterId !== pruned.clusterId,
+  );
+  const isReplaced = others.some((one) => one.periods.length > 0 && endMsOf(one) > endMsOf(pruned));
+  if (
+    !flags.isForced &&
+    !flags.isDryRun &&
+    (!isReplaced || Date.now() - endMsOf(pruned) < ACTIVE_MS)
+  ) {
+    const why = "has the newest backups, or its cluster may still be running";
+    throw new ArchiveError(
+      "TIMELINE_IN_USE",
+      `timeline ${pruned.clusterId} ${why}: add --force to delete it`,
+    );
+  }
+  // After a recovery of shard 0, the other shards belong to two timelines.
+  const directories = [...pruned.catalogs.keys()]
+    .filter((one) => !others.some(({ catalogs }) => catalogs.has(one)))
+    .reverse();
+  const totals = { objects: 0, bytes: 0 };
+  for (const directory of directories) {
+    for await (const { bytes } of walk(store, directory)) {
+      totals.objects += 1;
+      totals.bytes += bytes;
+    }
+  }
+  if (flags.isDryRun) return totals;
+  let done = 0;
+  for (const directory of directories) {
+    for await (const { path } of walk(store, directory)) {
+      await store.delete(path);
+      done += 1;
+      reader.onProgress({ stage: "deleting", unit: "objects", done, total: totals.objects });
+    }
+  }
+  await store.delete(`${TIMELINES}/${timelineName.write(pruned)}`);
+  return totals;
+}

@@ -1,0 +1,84 @@
+/** What the commands of the backup tool share: an open archive, and states in scratch space. */
+import type { BackupProgress, RestoreTarget } from "@kvcluster/protocol";
+import {
+  type Archive,
+  type Catalog,
+  checkLayout,
+  pinTarget,
+  type RestoredShard,
+  readLayout,
+  type StoreCatalog,
+  Timelines,
+} from "../../archive/index.ts";
+import { ArchivedState, recreateEngine } from "../../storage/index.ts";
+import type { ArchiveKeys } from "./archive-keys.ts";
+
+export interface Reader extends Archive {
+  readonly cipher: ArchiveKeys;
+  /** null: choose one. */
+  readonly timeline: string | null;
+  readonly target: RestoreTarget;
+  /** Returns a private directory, which is deleted when the tool ends. */
+  scratch(): string;
+  onProgress(progress: BackupProgress): void;
+  /** Reports a problem that the command works around. */
+  warn(message: string): void;
+}
+
+/** A point of one timeline that is known to be restorable. */
+export interface Selection {
+  readonly store: StoreCatalog;
+  readonly target: RestoreTarget;
+}
+
+/** @throws ArchiveError */
+export async function select({ store: objects, timeline, target }: Reader): Promise<Selection> {
+  const store = await new Timelines(objects).select(timeline, target);
+  return { store, target: pinTarget(store, target) };
+}
+
+export function createState(reader: Reader, path: string): ArchivedState {
+  return new ArchivedState({
+    archive: reader,
+    createEngine: () => recreateEngine(path),
+    onProgress: reader.onProgress,
+    onDamage: ({ message }) => reader.warn(`using an older full backup, because ${message}`),
+  });
+}
+
+/** @param state is used for the shards that must be replayed, one at a time */
+export function layoutOf(
+  archive: Archive,
+  { store, target }: Selection,
+  state: ArchivedState,
+): Promise<readonly RestoredShard[]> {
+  const replay = async (catalog: Catalog) => {
+    await state.advance(catalog, target);
+    return state.built.machine.summary.settings.sharding;
+  };
+  return readLayout({ archive, store, target, replay });
+}
+
+/** Like `layoutOf`, in scratch space, which it uses only if it has to. */
+export async function scratchLayout(
+  reader: Reader,
+  selection: Selection,
+): Promise<readonly RestoredShard[]> {
+  const createEngine = () => recreateEngine(`${reader.scratch()}/0`);
+  const state = new ArchivedState({
+    archive: reader,
+    createEngine,
+    onProgress: reader.onProgress,
+    onDamage: () => undefined,
+  });
+  return await layoutOf(reader, selection, state).finally(() => state.close());
+}
+
+export async function buildShard(
+  state: ArchivedState,
+  shard: RestoredShard,
+  target: RestoreTarget,
+): Promise<void> {
+  await state.advance(shard.catalog, target);
+  checkLayout(shard, state.built.machine.summary.settings.sharding);
+}

@@ -1,0 +1,140 @@
+/**
+ * Proves that the archive restores: builds each shard from the bucket alone, compares its hashes
+ * with the leader's, and decrypts every value. It records the outcome, and any damaged object, as
+ * markers. The leaders report them, and replace what is damaged with a new full backup.
+ */
+import {
+  ArchiveError,
+  type Catalog,
+  chainsOf,
+  DamageError,
+  idsMarked,
+  type Marker,
+  markerPath,
+  NO_BYTES,
+  pinTarget,
+  type RestoredShard,
+  type StoreCatalog,
+  Timelines,
+} from "../../archive/index.ts";
+import { codeOf } from "../../shards/index.ts";
+import { ArchivedState, checkState, isRestored, recreateEngine } from "../../storage/index.ts";
+import { buildShard, layoutOf, type Reader } from "./reader.ts";
+
+interface TestedShard {
+  readonly directory: string;
+  /** The full backup, and the last entry that retention must keep with it. */
+  readonly id: string;
+  readonly index: number;
+  readonly revision: number;
+  readonly keys: number;
+}
+
+/** @throws ArchiveError, CryptoError, StorageError */
+export async function testRestore(reader: Reader): Promise<object> {
+  const startedMs = performance.now();
+  const outcome = (error: string) =>
+    ({
+      type: "tested",
+      timeMs: Date.now(),
+      durationMs: Math.ceil(performance.now() - startedMs),
+      error,
+    }) as const;
+  const store = await new Timelines(reader.store).select(reader.timeline, reader.target);
+  // A test of an earlier point says nothing about the latest backup.
+  const isRecorded = reader.target.type === "latest";
+  const shards = await testShards(reader, store).catch(async (error: unknown) => {
+    const failed = {
+      ...outcome(codeOf(error).replace(/\W/g, "_").slice(0, 64) || "INTERNAL"),
+      id: "",
+      index: 0,
+    };
+    if (error instanceof DamageError)
+      await record(reader, [
+        [error.directory, { type: "damaged", timeMs: failed.timeMs, ...error.subject }],
+      ]);
+    if (isRecorded)
+      await record(
+        reader,
+        store.shards.map(({ directory }) => [directory, failed]),
+      );
+    throw error;
+  });
+  const passed = outcome("");
+  return {
+    timeline: store.clusterId,
+    revision: Math.max(...shards.map(({ revision }) => revision)),
+    shards: shards.length,
+    keys: shards.reduce((sum, { keys }) => sum + keys, 0),
+    durationMs: passed.durationMs,
+    recordError: isRecorded
+      ? await record(
+          reader,
+          shards.map(({ directory, id, index }) => [directory, { ...passed, id, index }]),
+        )
+      : "",
+  };
+}
+
+/** @returns why the markers couldn't be written, as with read-only credentials; or "" */
+async function record(
+  reader: Reader,
+  markers: readonly (readonly [string, Marker])[],
+): Promise<string> {
+  try {
+    for (const [directory, marker] of markers)
+      await reader.store.put(markerPath(directory, marker), NO_BYTES);
+    return "";
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    reader.warn(`the test's outcome isn't recorded: ${error.message}`);
+    return `${error.code}: ${error.message}`;
+  }
+}
+
+/** A restore would use an older full backup, but a test must not hide that it has to. */
+function checkNewestFull({ manifests, fulls, markers, directory }: Catalog): void {
+  const expired = idsMarked(markers, "expired");
+  const newest = manifests.findLast(({ id }) => !expired.has(id));
+  if (newest !== undefined && !fulls.includes(newest))
+    throw new DamageError(`${directory}/parts/${newest.id}`, "incomplete or damaged", newest);
+}
+
+async function testShards(reader: Reader, store: StoreCatalog): Promise<readonly TestedShard[]> {
+  if (reader.target.type === "latest") store.shards.forEach(checkNewestFull);
+  const target = pinTarget(store, reader.target);
+  const createEngine = () => recreateEngine(`${reader.scratch()}/0`);
+  const state = new ArchivedState({ archive: reader, createEngine, onProgress: reader.onProgress });
+  try {
+    const tested: TestedShard[] = [];
+    for (const shard of await layoutOf(reader, { store, target }, state)) {
+      await buildShard(state, shard, target);
+      tested.push(await decryptAll(reader, shard, state));
+    }
+    return tested;
+  } finally {
+    await state.close();
+  }
+}
+
+async function decryptAll(
+  reader: Reader,
+  shard: RestoredShard,
+  state: ArchivedState,
+): Promise<TestedShard> {
+  const { engine, machine, directory, full } = state.built;
+  const { revision, keys: total } = machine.summary;
+  const cipher = await reader.cipher.valueCipher(directory);
+  const scratch = new ArrayBuffer(64 * 1024);
+  let keys = 0;
+  await checkState(engine, (key, sealed) => {
+    if (!isRestored(shard.state, key)) return;
+    if (keys % 1024 === 0)
+      reader.onProgress({ stage: "decrypting", unit: "keys", done: keys, total });
+    cipher.open(key, sealed, scratch);
+    keys += 1;
+  });
+  const index =
+    chainsOf(shard.catalog).find(({ fulls }) => fulls.includes(full))?.last ?? full.index;
+  return { directory, id: full.id, index, revision, keys };
+}

@@ -1,0 +1,212 @@
+/**
+ * Restores one shard into a blank data directory. A standby is a restore that keeps following the
+ * archive until it gets its plan. The node stays blank until the very end.
+ */
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { RestorePlan } from "@kvcluster/protocol";
+import { ArchiveError, notRestorable, type StoreCatalog, Timelines } from "../../archive/index.ts";
+import type { Config } from "../../config/index.ts";
+import { type KeyRing, KeyUse, keyOf, ValueCipher } from "../../crypto/index.ts";
+import { isSameKey, type ShardMember } from "../../kv/index.ts";
+import {
+  type ArchivedState,
+  type BuiltState,
+  chooseShard,
+  KEY_USE_FILE,
+  openDataDir,
+  rekey,
+} from "../../storage/index.ts";
+import { POLL_MS, planRestore } from "./plan.ts";
+import { buildShard, createState, layoutOf, type Reader, select } from "./reader.ts";
+
+/** The primary may itself have been restored, which begins another timeline. */
+const POLLS_PER_SELECTION = 30;
+
+export interface ArchiveRestore {
+  readonly config: Config;
+  /** The new cluster's key ring. */
+  loadRing(): Promise<KeyRing>;
+  /** The node that each shard is restored on; empty for an unsharded store. */
+  readonly firstMembers: readonly ShardMember[];
+  readonly isOnlyIfBlank: boolean;
+  readonly plan: RestorePlan | null;
+  readonly standby: { readonly planFile: string; readonly statusFile: string | undefined } | null;
+}
+
+/** The store had fewer shards. */
+class UnusedShard extends Error {}
+
+/** @throws ArchiveError, StorageError, CryptoError: the node is still blank */
+export async function restoreArchive(reader: Reader, request: ArchiveRestore): Promise<object> {
+  const { config, loadRing } = request;
+  const directory = openDataDir(config.dataDir, { name: config.name });
+  try {
+    if (request.isOnlyIfBlank && directory.identity !== null)
+      return { identity: directory.identity };
+    let ring = await loadRing();
+    let [restoredRevision, firstRevision] = [0, 0];
+    const build = async (path: string): Promise<BuiltState> => {
+      const state = createState(reader, path);
+      try {
+        const plan = await obtainPlan(reader, request, state);
+        const sharding = await buildPlanned(reader, { ...request, plan }, state);
+        // As for a backup file: the time in microseconds is ahead of every revision so far.
+        firstRevision = Math.max(plan.plannedAtMs * 1000, plan.latest.revision + 2 ** 32);
+        restoredRevision = state.built.machine.summary.revision;
+        ring = await loadRing();
+        await adoptRing(reader, state, ring);
+        return { engine: state.built.engine, sharding };
+      } catch (error) {
+        await state.close();
+        throw error;
+      }
+    };
+    const restored = await directory.restore({
+      ...config.advertise,
+      from: { type: "archive", build },
+      revisionAfter: () => firstRevision,
+      onValue: () => undefined,
+      beforeCommit: () => KeyUse.record(join(directory.path, KEY_USE_FILE), ring),
+    });
+    return { ...restored, restoredRevision };
+  } catch (error) {
+    if (error instanceof UnusedShard) return { isUnused: true };
+    throw error;
+  } finally {
+    directory.close();
+  }
+}
+
+async function obtainPlan(
+  reader: Reader,
+  { plan, standby, config }: ArchiveRestore,
+  state: ArchivedState,
+): Promise<RestorePlan> {
+  if (standby !== null)
+    return await follow(reader, { ...standby, shard: Math.max(0, config.sharding.shard) }, state);
+  if (plan !== null) return plan;
+  const own = await planRestore(reader);
+  if (own.shards === 1) return own;
+  throw new ArchiveError(
+    "PLAN_REQUIRED",
+    `the store has ${own.shards} shards: restore each with the same --plan and --shards`,
+  );
+}
+
+/** @returns the shard's state in the new store */
+async function buildPlanned(
+  reader: Reader,
+  { plan, config, firstMembers }: ArchiveRestore & { readonly plan: RestorePlan },
+  state: ArchivedState,
+) {
+  const shard = Math.max(0, config.sharding.shard);
+  if (shard >= plan.shards) throw new UnusedShard();
+  if (plan.shards > 1 && (firstMembers.length < plan.shards || config.sharding.shard < 0)) {
+    const advice = "set spec.sharding, or sharding.shard and --shards";
+    throw new ArchiveError("PLAN_REQUIRED", `the store has ${plan.shards} shards: ${advice}`);
+  }
+  const selection = await select({ ...reader, timeline: plan.timeline, target: plan.target });
+  const shards = await layoutOf(reader, selection, state);
+  const own = shards[shard];
+  if (own === undefined || shards.length !== plan.shards)
+    throw new ArchiveError(
+      "PLAN_REQUIRED",
+      "the number of shards has changed: plan the restore again",
+    );
+  await buildShard(state, own, selection.target);
+  if (own.state === undefined) return undefined;
+  const source = {
+    fields: { timeline: plan.timeline },
+    shards: { states: shards.flatMap((one) => one.state ?? []) },
+  };
+  return chooseShard(
+    source,
+    { shard, firstMembers, timeMs: plan.plannedAtMs },
+    plan.latest.revision,
+  );
+}
+
+/** Re-encrypts the values unless all of them have a key of the new cluster's ring. */
+async function adoptRing(reader: Reader, state: ArchivedState, ring: KeyRing): Promise<void> {
+  const { engine, machine, directory } = state.built;
+  const {
+    keys: total,
+    settings: { sealingKey: key, reencryption },
+  } = machine.summary;
+  const hasKey = key !== null && ring.keys.has(key.id) && isSameKey(key, keyOf(ring, key.id));
+  if (hasKey && reencryption?.next === null) return;
+  const [from, to] = [await reader.cipher.valueCipher(directory), new ValueCipher(ring)];
+  const scratch = new ArrayBuffer(64 * 1024);
+  let done = 0;
+  await rekey(engine, keyOf(ring, ring.active), (name, sealed) => {
+    if (done % 1024 === 0)
+      reader.onProgress({ stage: "encrypting with the new key ring", unit: "keys", done, total });
+    done += 1;
+    return to.seal(name, from.open(name, sealed, scratch));
+  });
+}
+
+/** @throws ArchiveError PLAN_REQUIRED unless the text is the output of `plan` */
+export function parsePlan(text: string): RestorePlan {
+  try {
+    const plan: RestorePlan = JSON.parse(text);
+    const numbers = [
+      plan.shards,
+      plan.plannedAtMs * 1000,
+      plan.latest.revision,
+      plan.timeline.length,
+      plan.target.type.length,
+    ];
+    if (numbers.every(Number.isSafeInteger)) return plan;
+    throw new TypeError("a field is missing");
+  } catch (cause) {
+    throw new ArchiveError("PLAN_REQUIRED", "the plan isn't the output of `kv backup plan`", {
+      cause,
+    });
+  }
+}
+
+/** Stays at the latest revision that all shards have archived. It waits out every archive error. */
+async function follow(
+  reader: Reader,
+  {
+    planFile,
+    statusFile,
+    shard,
+  }: NonNullable<ArchiveRestore["standby"]> & { readonly shard: number },
+  state: ArchivedState,
+): Promise<RestorePlan> {
+  const timelines = new Timelines(reader.store);
+  const latest = { type: "latest" } as const;
+  let store: StoreCatalog | null = null;
+  let problem = "";
+  if (statusFile !== undefined) rmSync(statusFile, { force: true });
+  for (let poll = 0; ; poll += 1) {
+    const text = existsSync(planFile) ? readFileSync(planFile, "utf8").trim() : "";
+    if (text !== "") return parsePlan(text);
+    try {
+      store =
+        store === null || poll % POLLS_PER_SELECTION === 0
+          ? await timelines.select(reader.timeline, latest)
+          : await timelines.read(store);
+      const point = store.periods.at(-1)?.to;
+      if (point === undefined) throw notRestorable([], latest);
+      const catalog = store.shards[shard];
+      if (catalog !== undefined)
+        await state.advance(
+          catalog,
+          store.shards.length === 1 ? latest : { type: "revision", revision: point.revision },
+        );
+      if (statusFile !== undefined) writeFileSync(statusFile, JSON.stringify(point));
+      problem = "";
+    } catch (error) {
+      if (!(error instanceof ArchiveError)) throw error;
+      if (statusFile !== undefined) rmSync(statusFile, { force: true });
+      if (problem !== error.message) reader.warn(`${error.code}: ${error.message}`);
+      problem = error.message;
+    }
+    await sleep(POLL_MS);
+  }
+}

@@ -1,0 +1,268 @@
+/**
+ * Runs the commands of `kv backup` that work on an archive, and need no running cluster:
+ *
+ *   keygen FILE
+ *   check|list|plan|test|changes|dump|export|prune URL [flags]
+ *   restore URL [flags] [settings of the node, as main.ts takes them]
+ *
+ * It prints one JSON document (`dump`: JSON lines), or `CODE: message` on standard error.
+ */
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import type { BackupProgress, RestoreTarget } from "@kvcluster/protocol";
+import { summarize, Timelines } from "../archive/index.ts";
+import { ArchiveKeys, type KeySources } from "../backup/archive/archive-keys.ts";
+import { listChanges } from "../backup/archive/changes.ts";
+import { dumpPrefix, exportFile } from "../backup/archive/extract.ts";
+import { checkStore, generateRecoveryKey, pruneTimeline } from "../backup/archive/maintenance.ts";
+import { planPromotion, planRestore } from "../backup/archive/plan.ts";
+import type { Reader } from "../backup/archive/reader.ts";
+import { parsePlan, restoreArchive } from "../backup/archive/restore.ts";
+import { testRestore } from "../backup/archive/restore-test.ts";
+import { awaitKeyService, KEY_SERVICE_WAIT_MS } from "../backup/key-service.ts";
+import { readFirstMembers } from "../backup/shard-flags.ts";
+import { openStore } from "../backup/stores/open-store.ts";
+import { ConfigError, loadConfig } from "../config/index.ts";
+import { type KeyRing, KmsPlugin, loadSavedKeyRing, WrappedKeys } from "../crypto/index.ts";
+import { codeOf } from "../shards/index.ts";
+
+const exitCodes = { failed: 1, usage: 2 } as const;
+const CHANGES = { default: 100, max: 100_000 };
+/** Time between two reports: for a progress bar, and for a log. */
+const PROGRESS_MS = { json: 200, text: 10_000 };
+
+class UsageError extends Error {}
+
+const text = { type: "string" } as const;
+const flag = { type: "boolean" } as const;
+const options = {
+  "key-ring": text,
+  "key-service": text,
+  "wait-for-key-service": flag,
+  "recovery-key": text,
+  "optional-recovery-key": text,
+  timeline: text,
+  to: text,
+  scratch: text,
+  progress: flag,
+  "result-file": text,
+  // plan
+  "allow-empty": flag,
+  promote: text,
+  // restore
+  plan: text,
+  shards: text,
+  "if-blank": flag,
+  follow: flag,
+  "plan-file": text,
+  "status-file": text,
+  // changes, dump and export
+  from: text,
+  prefix: text,
+  "prefix-base64": text,
+  deletes: flag,
+  limit: text,
+  file: text,
+  // prune
+  "dry-run": flag,
+  force: flag,
+} as const;
+
+type Flags = ReturnType<typeof parseArgs<{ options: typeof options }>>["values"];
+
+/** Separates this tool's flags from the node's settings. */
+function readFlags(args: readonly string[]): { flags: Flags; settings: readonly string[] } {
+  const { tokens } = parseArgs({ args, options, strict: false, tokens: true });
+  const own = tokens.flatMap((token) => {
+    if (token.kind !== "option" || !Object.hasOwn(options, token.name)) return [];
+    return token.inlineValue === false ? [token.index, token.index + 1] : [token.index];
+  });
+  const { values } = parseArgs({ args: args.filter((_, at) => own.includes(at)), options });
+  return { flags: values, settings: args.filter((_, at) => !own.includes(at)) };
+}
+
+function required(value: string | undefined, name: string): string {
+  if (value === undefined || value === "") throw new UsageError(`${name} is missing`);
+  return value;
+}
+
+function parseTarget(given: string): RestoreTarget {
+  if (given === "latest") return { type: "latest" };
+  if (/^\d+$/.test(given) && Number.isSafeInteger(Number(given)))
+    return { type: "revision", revision: Number(given) };
+  const [, day] =
+    /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/i.exec(given) ?? [];
+  const timeMs = Date.parse(given);
+  // Date.parse accepts February 30.
+  if (day !== undefined && timeMs >= 0 && new Date(day).toISOString().startsWith(day))
+    return { type: "time", timeMs };
+  throw new UsageError(
+    `${JSON.stringify(given)} isn't "latest", a revision, or a time with an offset such as ${new Date().toISOString()}`,
+  );
+}
+
+function progressReporter(isJson: boolean): (progress: BackupProgress) => void {
+  let last = { stage: "", atMs: 0 };
+  return (progress) => {
+    const { stage, done, total, unit } = progress;
+    const atMs = performance.now();
+    if (stage === last.stage && atMs - last.atMs < PROGRESS_MS[isJson ? "json" : "text"]) return;
+    last = { stage, atMs };
+    const plain = total === 0 ? stage : `${stage}: ${done} of ${total} ${unit}`;
+    process.stderr.write(`${isJson ? JSON.stringify(progress) : plain}\n`);
+  };
+}
+
+function createScratch(parent: string): string {
+  const path = mkdtempSync(join(parent, "kv-backup-"));
+  process.on("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
+  return path;
+}
+
+function keyAccess(flags: Flags, socket: string) {
+  const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
+  const waitMs = flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0;
+  const load = (path: string): Promise<KeyRing> =>
+    awaitKeyService(() => wrapped.whenOpened(() => loadSavedKeyRing(path, wrapped)), waitMs);
+  return { load, keyService: socket === "" ? null : wrapped };
+}
+
+function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryKeyFile">): Reader {
+  const given = flags["recovery-key"];
+  if (given !== undefined && !existsSync(given))
+    throw new UsageError("--recovery-key must name a file that exists");
+  const store = openStore(url);
+  let scratch: string | undefined;
+  return {
+    store,
+    cipher: new ArchiveKeys(store, {
+      ...keys,
+      recoveryKeyFile: given ?? flags["optional-recovery-key"],
+    }),
+    timeline: flags.timeline ?? null,
+    target: parseTarget(flags.to ?? "latest"),
+    scratch: () => {
+      scratch ??= createScratch(flags.scratch ?? tmpdir());
+      return scratch;
+    },
+    onProgress: progressReporter(flags.progress === true),
+    warn: (message) => process.stderr.write(`warning: ${message}\n`),
+  };
+}
+
+function restore(url: string, flags: Flags, argv: readonly string[]): Promise<object> {
+  const config = loadConfig({
+    argv,
+    env: process.env,
+    readFile: (path) => readFileSync(path, "utf8"),
+  });
+  const { load, keyService } = keyAccess(flags, flags["key-service"] ?? config.keyService.socket);
+  const firstMembers = flags.shards === undefined ? [] : readFirstMembers(flags.shards, config);
+  if (typeof firstMembers === "string") throw new UsageError(firstMembers);
+  if ([flags.plan, flags.to, flags.follow].filter((one) => one !== undefined).length > 1)
+    throw new UsageError("use only one of --plan, --to and --follow");
+  const reader = openReader(url, flags, {
+    keyService,
+    loadRing: () => load(flags["key-ring"] ?? config.keyRingFile),
+  });
+  return restoreArchive(reader, {
+    config,
+    firstMembers,
+    loadRing: () => load(config.keyRingFile),
+    isOnlyIfBlank: flags["if-blank"] === true,
+    plan: flags.plan === undefined ? null : parsePlan(flags.plan),
+    standby: flags.follow
+      ? { planFile: required(flags["plan-file"], "--plan-file"), statusFile: flags["status-file"] }
+      : null,
+  });
+}
+
+async function plan(reader: Reader, { promote, ...flags }: Flags): Promise<object> {
+  if (flags["allow-empty"] && (await new Timelines(reader.store).list()).length === 0)
+    return { isEmpty: true };
+  if (promote === undefined) return await planRestore(reader);
+  if (promote === "planned" || promote === "forced") return await planPromotion(reader, promote);
+  throw new UsageError("--promote must be planned or forced");
+}
+
+function prefixOf({ prefix = "", "prefix-base64": encoded }: Flags): Uint8Array {
+  return encoded === undefined ? Buffer.from(prefix) : Buffer.from(encoded, "base64");
+}
+
+function changes(reader: Reader, flags: Flags): Promise<object> {
+  const limit = Number(flags.limit ?? CHANGES.default);
+  if (!(Number.isInteger(limit) && limit >= 1 && limit <= CHANGES.max))
+    throw new UsageError(`--limit must be from 1 to ${CHANGES.max}`);
+  const from = flags.from === undefined ? null : parseTarget(flags.from);
+  return listChanges(reader, {
+    from,
+    limit,
+    prefix: prefixOf(flags),
+    isOnlyDeletes: flags.deletes === true,
+  });
+}
+
+const commands = new Map<string, (reader: Reader, flags: Flags) => Promise<unknown>>([
+  ["check", ({ store }) => checkStore(store)],
+  [
+    "list",
+    async ({ store }) => ({ timelines: (await new Timelines(store).readAll()).map(summarize) }),
+  ],
+  ["plan", plan],
+  ["test", testRestore],
+  ["changes", changes],
+  ["dump", (reader, flags) => dumpPrefix(reader, prefixOf(flags), process.stdout)],
+  ["export", (reader, { file }) => exportFile(reader, required(file, "--file"))],
+  [
+    "prune",
+    (reader, flags) =>
+      pruneTimeline(
+        { ...reader, timeline: required(flags.timeline, "--timeline") },
+        { isDryRun: flags["dry-run"] === true, isForced: flags.force === true },
+      ),
+  ],
+]);
+
+function run(
+  name: string,
+  subject: string,
+  { flags, settings }: ReturnType<typeof readFlags>,
+): Promise<unknown> {
+  if (name === "restore") return restore(subject, flags, settings);
+  if (settings.length > 0) throw new UsageError(`unknown argument ${settings[0]}`);
+  if (name === "keygen") return generateRecoveryKey(subject);
+  const command = commands.get(name);
+  if (command === undefined) throw new UsageError(`unknown command ${name}`);
+  const { load, keyService } = keyAccess(flags, flags["key-service"] ?? "");
+  const loadRing = async () =>
+    flags["key-ring"] === undefined ? null : await load(flags["key-ring"]);
+  return command(openReader(subject, flags, { keyService, loadRing }), flags);
+}
+
+// An exit removes the scratch space. And as PID 1, the process would ignore these signals.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+  process.on(signal, () => process.exit(128 + constants.signals[signal]));
+
+try {
+  const [name = "", subject, ...words] = process.argv.slice(2);
+  const given = readFlags(words);
+  const result = await run(name, required(subject, "the archive's URL"), given);
+  if (result !== undefined) {
+    const file = given.flags["result-file"];
+    if (file !== undefined) writeFileSync(file, JSON.stringify(result));
+    process.stdout.write(`${JSON.stringify(result)}\n`);
+  }
+} catch (error) {
+  const code = codeOf(error);
+  const isUsage =
+    error instanceof UsageError ||
+    error instanceof ConfigError ||
+    code.startsWith("ERR_PARSE_ARGS");
+  const message = error instanceof Error ? error.message : String(error);
+  process.stderr.write(
+    isUsage || message.startsWith(code) ? `${message}\n` : `${code}: ${message}\n`,
+  );
+  process.exitCode = isUsage ? exitCodes.usage : exitCodes.failed;
+}

@@ -1,0 +1,87 @@
+/** Administration of continuous backups. Any node passes a request on to each shard's leader. */
+import { type BackupStatus, shardBackupStatusSchema } from "@kvcluster/protocol";
+import Type from "typebox";
+import {
+  BACKUP_ACTIONS,
+  type BackupAction,
+  combineReports,
+  type ShardReport,
+} from "../../archive/index.ts";
+import { ApiError } from "../api-error.ts";
+import type { Caller, Gate } from "../gate.ts";
+import type { MemberQueries, Query } from "./member-queries.ts";
+
+/** Executes an action on this node. @throws ReplicaError NO_LEADER unless it leads its shard */
+export type BackupPort = (action: BackupAction, deadlineMs: number) => Promise<ShardReport>;
+
+interface Request {
+  readonly action: BackupAction;
+  readonly deadlineMs: number;
+}
+
+const noArchiver: BackupPort = () =>
+  Promise.reject(new ApiError("BACKUP_DISABLED", "this node has no archiver"));
+
+export class ContinuousBackup {
+  readonly #gate: Gate;
+  readonly #local: BackupPort;
+  readonly #askLeader: Query<Request, ShardReport>;
+
+  constructor(gate: Gate, queries: MemberQueries, local: BackupPort = noArchiver) {
+    this.#gate = gate;
+    this.#local = local;
+    this.#askLeader = queries.define<Request, ShardReport>({
+      name: "backup",
+      request: Type.Unsafe(
+        Type.Object({ action: Type.Enum([...BACKUP_ACTIONS]), deadlineMs: Type.Number() }),
+      ),
+      response: Type.Unsafe(
+        Type.Object({ status: shardBackupStatusSchema, memberships: Type.Object({}) }),
+      ),
+      respond: (_, { action, deadlineMs }) => local(action, deadlineMs),
+    });
+  }
+
+  /**
+   * Executes an action on all shards. After an error, some may have executed it: repeat it.
+   * @throws ApiError FORBIDDEN, BACKUP_DISABLED; ReplicaError NO_LEADER, SHARD_UNAVAILABLE
+   */
+  async execute(caller: Caller, action: BackupAction): Promise<BackupStatus> {
+    this.#gate.replicaForAdmin(caller);
+    const act = async (): Promise<BackupStatus> => {
+      const [home, ...others] = await this.#askShards(caller, action);
+      if (home === undefined)
+        throw new ApiError("NOT_BOOTSTRAPPED", "this shard isn't part of a store");
+      const status = combineReports(home, others);
+      if (action !== "full" || status.shards.every(({ isEnabled }) => isEnabled)) return status;
+      throw new ApiError("BACKUP_DISABLED", "a leader doesn't have the setting backup.url");
+    };
+    if (action === "status") return await act();
+    const entry = { action: action === "full" ? "fullBackup" : action, about: {} };
+    return await this.#gate.recordDelegated(caller, { entry, act });
+  }
+
+  async #askShards(caller: Caller, action: BackupAction): Promise<readonly ShardReport[]> {
+    const topology = this.#gate.shardsForAdmin(caller)?.topology;
+    if (!topology?.isSharded) return [await this.#askOwnShard(caller, action)];
+    const deadline = topology.deadline(caller.deadlineMs);
+    const responses = await Promise.all(
+      topology.shards.map((shard) => shard.callLeader("backup", action, deadline)),
+    );
+    return responses.map((response) => JSON.parse(response));
+  }
+
+  async #askOwnShard(caller: Caller, action: BackupAction): Promise<ShardReport> {
+    const { deadlineMs } = caller;
+    const replica = this.#gate.replicaForAdmin(caller);
+    // It waits for an election.
+    await replica.readBarrier(deadlineMs);
+    const { leader, id } = replica.status().raft;
+    if (leader === null || leader === id) return await this.#local(action, deadlineMs);
+    return await this.#askLeader(leader, { action, deadlineMs }, deadlineMs).catch(
+      (cause: Error) => {
+        throw new ApiError("NO_LEADER", `the leader didn't respond: ${cause.message}`, { cause });
+      },
+    );
+  }
+}

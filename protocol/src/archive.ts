@@ -1,0 +1,180 @@
+/** Continuous backups: the responses of `/v1/backup`, and the output of the backup tool. */
+import Type from "typebox";
+import type { JsonKey } from "./keys.ts";
+import { type JsonSchema, schemaOf } from "./schema.ts";
+
+/** A moment in a store's history. */
+export interface RestorePoint {
+  readonly revision: number;
+  /** The leader's clock, in ms since 1970. */
+  readonly timeMs: number;
+}
+
+/** A point as text for people. */
+export function describePoint({ revision, timeMs }: RestorePoint): string {
+  return `revision ${revision} (${new Date(timeMs).toISOString()})`;
+}
+
+/** Every revision and every time from `from` to `to`, inclusive, can be restored. */
+export interface RestorablePeriod {
+  readonly from: RestorePoint;
+  readonly to: RestorePoint;
+}
+
+/** A complete full backup of one shard. */
+export interface FullBackupSummary extends RestorePoint {
+  readonly bytes: number;
+}
+
+/** The outcome of a restore test. */
+export interface RestoreTestSummary {
+  /** When it ended. */
+  readonly timeMs: number;
+  readonly durationMs: number;
+  /** The code of its error; empty if it passed. */
+  readonly error: string;
+}
+
+/** Why a task keeps failing. */
+export interface BackupProblem {
+  readonly task: "log" | "full" | "list" | "delete";
+  /** The server's own error code, a system error such as ECONNREFUSED, or one of ours. */
+  readonly code: string;
+  readonly message: string;
+}
+
+/** What the leader of one shard reports. An unsharded store is its own shard 0. */
+export interface ShardBackupStatus {
+  readonly shard: number;
+  readonly clusterId: string;
+  /** Whether the leader has the setting `backup.url`. */
+  readonly isEnabled: boolean;
+  /** False until the leader has listed the archive, which tells it the periods, backups and tests. */
+  readonly isListed: boolean;
+  /** The revision at which it became read-only; null if it accepts writes. */
+  readonly demotedAt: number | null;
+  readonly revision: number;
+  readonly archivedRevision: number;
+  /** Age of the oldest entry that isn't archived; 0 if there is none. */
+  readonly lagMs: number;
+  /** The share of the log's limit that such entries use. At 1, the archive gets a gap. */
+  readonly logShare: number;
+  /** Whether a full backup and all later entries are in the archive, apart from the lag. */
+  readonly isRestorable: boolean;
+  /** The last ten, oldest first. */
+  readonly periods: readonly RestorablePeriod[];
+  readonly fullBackups: readonly FullBackupSummary[];
+  /** When the schedule asks for the next full backup. It's in the past if that is overdue. */
+  readonly nextFullMs: number | null;
+  /** A full backup that is requested or running. The total is an estimate. */
+  readonly runningFull: { readonly bytes: number; readonly totalBytes: number } | null;
+  readonly lastTest: RestoreTestSummary | null;
+  /** IDs of the encryption keys that archived objects may need, even if `isEnabled` is false. */
+  readonly keysNeeded: readonly string[];
+  /** Whether the archive gets these keys, encrypted to a recovery key or by the key service. */
+  readonly hasKeyRecovery: boolean;
+  readonly problems: readonly BackupProblem[];
+}
+
+/** Response of all routes under `/v1/backup`. */
+export interface BackupStatus {
+  /** The store's cluster ID. Each restore begins a new timeline. */
+  readonly timeline: string;
+  /** Of the whole store: the last ten, oldest first. */
+  readonly periods: readonly RestorablePeriod[];
+  /** By shard number. */
+  readonly shards: readonly ShardBackupStatus[];
+}
+
+const count = Type.Integer({ minimum: 0 });
+const point = { revision: count, timeMs: count };
+const periods = Type.Array(Type.Object({ from: Type.Object(point), to: Type.Object(point) }));
+const text = Type.String();
+const task = Type.Enum(["log", "full", "list", "delete"]);
+
+/** JSON schema of {@link ShardBackupStatus}. */
+export const shardBackupStatusSchema: JsonSchema<ShardBackupStatus> = schemaOf<ShardBackupStatus>()(
+  Type.Object({
+    shard: count,
+    clusterId: text,
+    isEnabled: Type.Boolean(),
+    isListed: Type.Boolean(),
+    demotedAt: Type.Union([count, Type.Null()]),
+    revision: count,
+    archivedRevision: count,
+    lagMs: count,
+    logShare: Type.Number(),
+    isRestorable: Type.Boolean(),
+    periods,
+    fullBackups: Type.Array(Type.Object({ ...point, bytes: count })),
+    nextFullMs: Type.Union([count, Type.Null()]),
+    runningFull: Type.Union([Type.Object({ bytes: count, totalBytes: count }), Type.Null()]),
+    lastTest: Type.Union([
+      Type.Object({ timeMs: count, durationMs: count, error: text }),
+      Type.Null(),
+    ]),
+    keysNeeded: Type.Array(text),
+    hasKeyRecovery: Type.Boolean(),
+    problems: Type.Array(Type.Object({ task, code: text, message: text })),
+  }),
+);
+
+/** JSON schema of {@link BackupStatus}. */
+export const backupStatusSchema: JsonSchema<BackupStatus> = schemaOf<BackupStatus>()(
+  Type.Object({ timeline: text, periods, shards: Type.Array(shardBackupStatusSchema) }),
+);
+
+/** Where a restore stops: after a revision, before the first later entry, or at the end. */
+export type RestoreTarget =
+  | { readonly type: "latest" }
+  | { readonly type: "revision"; readonly revision: number }
+  | { readonly type: "time"; readonly timeMs: number };
+
+/** Output of `plan`. All shards of a store must be restored with the same one. */
+export interface RestorePlan {
+  readonly timeline: string;
+  readonly target: RestoreTarget;
+  readonly shards: number;
+  /** The declared prefixes of a sharded store; null if they are too long to list here. */
+  readonly prefixes: readonly string[] | null;
+  /** The new store's IDs and its first revision derive from it. */
+  readonly plannedAtMs: number;
+  /** The latest restorable point at that time. */
+  readonly latest: RestorePoint;
+  /** Only with `--promote`. */
+  readonly promotion?: {
+    /** Writes of at most this period before `plannedAtMs` are lost. 0: the primary was demoted. */
+    readonly lostMsMax: number;
+    /** Why the marker that demotes the old primary couldn't be written; empty if it was. */
+    readonly fenceError: string;
+  };
+}
+
+/** One item of the output of `list`. */
+export interface TimelineSummary {
+  readonly timeline: string;
+  /** The timeline that it was restored from, or null. */
+  readonly parent: string | null;
+  readonly beganAtMs: number;
+  readonly periods: readonly RestorablePeriod[];
+  readonly fullBackups: readonly (FullBackupSummary & { readonly shard: number })[];
+  readonly lastTest: RestoreTestSummary | null;
+}
+
+/** One item of the output of `changes`: the matching changes of one revision. */
+export interface ArchivedChange extends RestorePoint {
+  readonly puts: number;
+  readonly deletes: number;
+  /** The first few. */
+  readonly keys: readonly JsonKey[];
+}
+
+/** A line that the backup tool writes to standard error with `--progress`. */
+export interface BackupProgress {
+  /** Such as "importing the full backup". Each stage counts from 0. */
+  readonly stage: string;
+  readonly unit: "bytes" | "entries" | "keys" | "objects";
+  readonly done: number;
+  /** An estimate; 0 while it only waits. */
+  readonly total: number;
+}
