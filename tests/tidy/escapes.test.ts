@@ -19,7 +19,7 @@ import {
 } from "./source-files.test-kit.ts";
 
 const DECODER = /(^|[/-])(codec|decode|decoder|decoding|types)([./-])/;
-const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica|shards))\//;
+const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica|shards|archive))\//;
 
 /** Decoders turn bytes into branded types, and tests build what decoders would reject. */
 function mayCast(path: string): boolean {
@@ -107,7 +107,8 @@ function judgePurity(node: Node): string | undefined {
     if (node.object.name === "Date") return "Date in a pure layer";
   }
   if (node.type !== "NewExpression" || node.callee.type !== "Identifier") return undefined;
-  return node.callee.name === "Date" ? "Date in a pure layer" : undefined;
+  // With an argument, it reads no clock.
+  return node.callee.name === "Date" && node.arguments.length === 0 ? "Date in a pure layer" : undefined;
 }
 
 const pureLayersArePure: Rule = (file) =>
