@@ -1,7 +1,7 @@
 /**
  * Runs the commands of `kv backup` that work on an archive, and need no running cluster:
  *
- *   keygen FILE
+ *   keygen|recipient FILE
  *   check|list|plan|test|changes|dump|export|prune URL [flags]
  *   restore URL [flags] [settings of the node, as main.ts takes them]
  *
@@ -16,7 +16,7 @@ import { summarize, Timelines } from "../archive/index.ts";
 import { ArchiveKeys, type KeySources } from "../backup/archive/archive-keys.ts";
 import { listChanges } from "../backup/archive/changes.ts";
 import { dumpPrefix, exportFile } from "../backup/archive/extract.ts";
-import { checkStore, generateRecoveryKey, pruneTimeline } from "../backup/archive/maintenance.ts";
+import { checkStore, generateRecoveryKey, pruneTimeline, readRecipient } from "../backup/archive/maintenance.ts";
 import { planPromotion, planRestore } from "../backup/archive/plan.ts";
 import type { Reader } from "../backup/archive/reader.ts";
 import { parsePlan, restoreArchive } from "../backup/archive/restore.ts";
@@ -233,6 +233,7 @@ function run(
   if (name === "restore") return restore(subject, flags, settings);
   if (settings.length > 0) throw new UsageError(`unknown argument ${settings[0]}`);
   if (name === "keygen") return generateRecoveryKey(subject);
+  if (name === "recipient") return readRecipient(subject);
   const command = commands.get(name);
   if (command === undefined) throw new UsageError(`unknown command ${name}`);
   const { load, keyService } = keyAccess(flags, flags["key-service"] ?? "");

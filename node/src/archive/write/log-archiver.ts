@@ -53,7 +53,9 @@ export class LogArchiver {
   lagMs(): number {
     const nowMs = this.#setup.runtime.wallMs();
     if (this.#state.appliedIndex > this.index) this.#pendingSinceMs ??= nowMs;
-    return Math.max(0, Math.floor(nowMs - (this.#pendingSinceMs ?? nowMs)));
+    // `kv demote` takes 0 as the proof that no entry is waiting.
+    if (this.#pendingSinceMs === null) return 0;
+    return Math.max(1, Math.floor(nowMs - this.#pendingSinceMs));
   }
 
   /** Uploads everything that is applied now. Calls take turns. @throws ArchiveError */

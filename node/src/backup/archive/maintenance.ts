@@ -1,5 +1,6 @@
 /** The commands of the backup tool that read no backup. */
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import {
   ArchiveError,
@@ -21,6 +22,16 @@ export async function generateRecoveryKey(file: string): Promise<{ readonly reci
   const recipient = await identityToRecipient(identity);
   createPrivateFile(file, `# public key: ${recipient}\n${identity}\n`);
   return { recipient };
+}
+
+/** Returns the public key of a file's first identity. Errors never quote the file. */
+export async function readRecipient(file: string): Promise<{ readonly recipient: string }> {
+  const [, identity = ""] = /^\s*(AGE-SECRET-KEY-1\w+)/m.exec(readFileSync(file, "utf8")) ?? [];
+  try {
+    return { recipient: await identityToRecipient(identity) };
+  } catch {
+    throw new ArchiveError("RECOVERY_KEY_INVALID", `${file} has no key from \`kv backup keygen\``);
+  }
 }
 
 /** Tries and times each call that a cluster makes. @throws ArchiveError */

@@ -162,7 +162,7 @@ export function parsePlan(text: string): RestorePlan {
     if (numbers.every(Number.isSafeInteger)) return plan;
     throw new TypeError("a field is missing");
   } catch (cause) {
-    throw new ArchiveError("PLAN_REQUIRED", "the plan isn't the output of `kv backup plan`", {
+    throw new ArchiveError("PLAN_REQUIRED", "the plan isn't from `kv backup restore --dry-run`", {
       cause,
     });
   }
