@@ -108,7 +108,9 @@ function judgePurity(node: Node): string | undefined {
   }
   if (node.type !== "NewExpression" || node.callee.type !== "Identifier") return undefined;
   // With an argument, it reads no clock.
-  return node.callee.name === "Date" && node.arguments.length === 0 ? "Date in a pure layer" : undefined;
+  return node.callee.name === "Date" && node.arguments.length === 0
+    ? "Date in a pure layer"
+    : undefined;
 }
 
 const pureLayersArePure: Rule = (file) =>
