@@ -134,7 +134,7 @@ function alone(version: string): Plugin {
     setup: ({ onLoad }) => {
       onLoad({ filter: /cli\/src\/installed\.ts$/ }, () => ({
         contents: `export const version = () => ${JSON.stringify(version)};
-        export const snapshotToolCommand = () => {
+        export const toolCommand = () => {
           throw new Error("this needs the node's binaries: use the kv in the node's image");
         };`,
       }));

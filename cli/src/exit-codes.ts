@@ -49,6 +49,12 @@ export class CommandFailedError extends Error {
   }
 }
 
+/** The backup tool has failed. Its message begins with a code, unless it has crashed. */
+export class ToolError extends Error {
+  override readonly name = "ToolError";
+  readonly code: string | null = /^([A-Z]\w+): /m.exec(this.message)?.[1] ?? null;
+}
+
 /** A condition did not hold. */
 export class ConditionFailedError extends Error {
   override readonly name = "ConditionFailedError";

@@ -7,10 +7,10 @@ export function version(): string {
   return String(Object(JSON.parse(readFileSync(file, "utf8"))).version);
 }
 
-/** The node's program for backup files, source or built as this file is. */
-export function snapshotToolCommand(): readonly string[] {
+/** One of the node's programs, source or built as this file is. */
+export function toolCommand(name: "snapshot-tool" | "backup-tool"): readonly string[] {
   const isSource = import.meta.filename.endsWith(".ts");
-  const program = isSource ? "src/bin/snapshot-tool.ts" : "dist/snapshot-tool.js";
+  const program = isSource ? `src/bin/${name}.ts` : `dist/${name}.js`;
   const path = join(import.meta.dirname, "../../node", program);
   if (existsSync(path)) return [...process.execArgv, path];
   throw new Error("this needs the node's binaries: use the kv in the node's image");

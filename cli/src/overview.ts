@@ -38,6 +38,9 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     hash: "compare the data of the nodes",
     encryption: "manage encryption keys",
     snapshot: "save, verify and restore backups",
+    backup: "manage continuous backups",
+    demote: "make the store read-only",
+    promote: "promote a standby, or undo a demotion",
     "peer-certs": "issue certificates for nodes",
     "copy-etcd": "copy the data of an etcd cluster",
     audit: "verify audit logs",
@@ -83,7 +86,9 @@ export function groupCommands(program: Command): void {
   for (const [group, summaries] of Object.entries(overview)) {
     for (const command of program.commands) {
       const summary = summaries[command.name()];
-      if (summary !== undefined) command.helpGroup(group).summary(summary);
+      // `kubectl kv` has its own commands with some of these names.
+      if (summary !== undefined && command.summary() === "")
+        command.helpGroup(group).summary(summary);
     }
   }
   for (const command of program.commands) nameHelp(command, program.name());

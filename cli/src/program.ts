@@ -2,6 +2,7 @@
 
 import { KVClientError } from "@kvcluster/client/internal";
 import { Command, CommanderError, Option } from "commander";
+import { addBackupCommands } from "./backup/commands.ts";
 import { addCanICommand } from "./commands/can-i.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addContextCommands } from "./commands/context.ts";
@@ -25,7 +26,7 @@ import { addLockCommands, assertSeparated } from "./commands/lock.ts";
 import { addSnapshotCommands } from "./commands/snapshot.ts";
 import { addTokenCommand } from "./commands/token.ts";
 import { addTopCommand } from "./commands/top.ts";
-import { EXIT_CODES_HELP, exitCodeOf, exitCodes, UsageError } from "./exit-codes.ts";
+import { EXIT_CODES_HELP, exitCodeOf, exitCodes, ToolError, UsageError } from "./exit-codes.ts";
 import { version } from "./installed.ts";
 import { addLoginCommands } from "./login/command.ts";
 import { groupCommands } from "./overview.ts";
@@ -99,6 +100,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   addPeerCertsCommand(program, streams);
   addLoginCommands(program, streams);
   addSnapshotCommands(program, streams);
+  addBackupCommands(program, streams);
   addWrapKeysCommand(program, streams);
   addCopyEtcdCommand(program, streams);
   addAuditCommands(program, streams);
@@ -155,7 +157,7 @@ export async function runProgram(
     if (isParserError && error.exitCode === 0) return exitCodes.ok;
     const exitCode = isParserError ? exitCodes.usage : exitCodeOf(error);
     const message = describe(error);
-    const code = error instanceof KVClientError ? error.code : null;
+    const code = error instanceof KVClientError || error instanceof ToolError ? error.code : null;
     if (isJson) {
       await write(streams.stderr, `${JSON.stringify({ error: message, code, exitCode })}\n`);
     } else if (!isParserError) {

@@ -104,11 +104,21 @@ export class Session {
 
   /** Asks on a terminal; scripts aren't asked. @throws Error unless the response is yes */
   async confirm(question: string): Promise<void> {
-    const { stdin, shell } = this.streams;
-    if (shell === undefined ? stdin.isTTY !== true : shell.ask === null) return;
-    const ask = shell?.ask ?? ((text: string) => this.#ask(text));
+    if (!this.#canAsk) return;
+    const ask = this.streams.shell?.ask ?? ((text: string) => this.#ask(text));
     const response = await ask(`${question} [y/N] `);
     if (!/^y(es)?$/i.test(response?.trim() ?? "")) throw new Error("nothing was changed");
+  }
+
+  /** Like `confirm`, but a script has to pass `--yes`. */
+  async requireConfirmation(question: string): Promise<void> {
+    if (this.#canAsk) return await this.confirm(question);
+    throw new UsageError("nothing was changed: without a terminal, confirm with --yes");
+  }
+
+  get #canAsk(): boolean {
+    const { stdin, shell } = this.streams;
+    return shell === undefined ? stdin.isTTY === true : shell.ask !== null;
   }
 
   async #ask(question: string): Promise<string | null> {

@@ -115,6 +115,10 @@ export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>>
   "leader transfer": [[], [member], ["--shard", shard]],
   hash: [[]],
   "snapshot save": [[file]],
+  "backup status": [[]],
+  "backup now": [[]],
+  demote: [[]],
+  promote: [[]],
 };
 
 const secretFile = join(directory, "secret");
@@ -171,8 +175,32 @@ export const localCommands: Readonly<Record<string, readonly (readonly unknown[]
   "peer-certs": [["--dir", slot("name", join(directory, "config/peers")), "--ttl", count, member]],
 };
 
-/** Local commands that run the node's snapshot tool in a child process. */
+const archive = slot("verb", `file://${directory}/config/archive`);
+const point = slot("name", "3");
+
+/** Local commands that run one of the node's tools in a child process. */
 export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
+  "backup list": [[archive]],
+  "backup check": [[archive]],
+  "backup changes": [[archive, "--from", point, "--prefix", key, "--limit", count]],
+  "backup export": [[archive, "--to", point, "--file", file]],
+  "backup restore": [[archive, "--config", slot("name", configFile)]],
+  "backup restore-prefix": [
+    [
+      "--endpoints=127.0.0.1:1",
+      "--timeout=1",
+      archive,
+      "--prefix",
+      key,
+      "--into",
+      key,
+      "--to",
+      point,
+    ],
+  ],
+  "backup test": [[archive, "--recovery-key", file]],
+  "backup prune": [[archive, "--yes", "--timeline", slot("name", "a")]],
+  "backup keygen": [[slot("name", join(directory, "config/recovery-key"))]],
   "snapshot inspect": [[file]],
   "snapshot verify": [[backup, "--key-ring", ring]],
   "snapshot salvage": [[slot("name", join(directory, "survivor")), file]],

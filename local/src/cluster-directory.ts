@@ -5,7 +5,7 @@
  *   cluster.json     the record; written last when the directory is made, so it means "whole"
  *   LOCK LOCK.owner  see `lockDirectory`
  *   secrets/         HS256 secret of the tokens, secret and certificates of the peers, key ring of
- *                    the values
+ *                    the values, recovery key of the archive
  *   policies.yaml    users and policies; `kv users` edits it
  *   token            a ready-made token
  *   ca.pem           the CA for clients; only while the cluster uses TLS
@@ -13,6 +13,7 @@
  *   shard-S/node-N/  the same for each shard but 0
  *   drained/         a former shard, while it's being deleted
  *   removed/         directories of removed members
+ *   promotion.json   the plan with which `kv promote` ends a standby
  *   recovering/ recovered/  only during a recovery, see recovery.ts
  */
 import { randomBytes } from "node:crypto";
@@ -49,10 +50,23 @@ export interface ClusterRecord {
   readonly shards: number;
   /** The members know each other by these ports: they cannot change once there are several. */
   readonly peerPortBase: number;
+  /** Where the nodes archive to, and the recovery key's public key. `kv backup` reads this, too. */
+  readonly archive: { readonly url: string; readonly recipient: string } | null;
+  /** The last RECOVERY_KEY; null for the one in `secrets/`. */
+  readonly recoveryKeyFile: string | null;
+  /** What a standby follows, until its nodes serve. The timeline is empty unless it was named. */
+  readonly standby: { readonly url: string; readonly timeline: string } | null;
 }
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 1;
+}
+
+function hasTexts<Name extends string>(
+  value: unknown,
+  names: readonly Name[],
+): value is Record<Name, string> {
+  return names.every((name) => typeof Object(value)[name] === "string");
 }
 
 /** Development builds wrote version 1, too. Only the name of the format distinguishes them. */
@@ -70,6 +84,7 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
     return { error: "it is not JSON" };
   }
   const { format, version, createdAt, clusterId, nodes, shards = 1, peerPortBase } = document;
+  const { archive = null, recoveryKeyFile = null, standby = null } = document;
   if (format !== RECORD_FORMAT) return { error: 'unknown "format"' };
   if (version !== 1) return { error: `unsupported version ${String(version)} (expected 1)` };
   const isWhole =
@@ -77,9 +92,13 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
     (clusterId === null || typeof clusterId === "string") &&
     isCount(nodes) &&
     isCount(shards) &&
-    isCount(peerPortBase);
+    isCount(peerPortBase) &&
+    (archive === null || hasTexts(archive, ["url", "recipient"])) &&
+    (recoveryKeyFile === null || typeof recoveryKeyFile === "string") &&
+    (standby === null || hasTexts(standby, ["url", "timeline"]));
   if (!isWhole) return { error: "a field is missing or damaged" };
-  return { format, version, createdAt, clusterId, nodes, shards, peerPortBase };
+  const backups = { archive, recoveryKeyFile, standby };
+  return { format, version, createdAt, clusterId, nodes, shards, peerPortBase, ...backups };
 }
 
 /**
@@ -151,6 +170,8 @@ export interface SecretFiles {
   readonly peerSecret: string;
   readonly keyRing: string;
   readonly policies: string;
+  /** Made by the first start with ARCHIVE and without RECOVERY_KEY. Nodes never read it. */
+  readonly recoveryKey: string;
   /** Made by the first start, as is the next one. */
   readonly peerCa: string;
   /** The directory that has a certificate for each node. */
@@ -190,9 +211,7 @@ export class ClusterDirectory {
     return this.#record;
   }
 
-  update(
-    change: Partial<Pick<ClusterRecord, "clusterId" | "nodes" | "shards" | "peerPortBase">>,
-  ): void {
+  update(change: Partial<Omit<ClusterRecord, "format" | "version" | "createdAt">>): void {
     this.#record = { ...this.#record, ...change };
     writeRecord(this.path, this.#record);
   }
@@ -244,6 +263,7 @@ function secretFilesOf(path: string): SecretFiles {
     tokenSecret: join(path, SECRETS_DIRECTORY, "jwt-secret"),
     peerSecret: join(path, SECRETS_DIRECTORY, "peer-secret"),
     keyRing: join(path, SECRETS_DIRECTORY, "key-ring.json"),
+    recoveryKey: join(path, SECRETS_DIRECTORY, "recovery-key.txt"),
     policies: join(path, "policies.yaml"),
     peerCa: join(path, SECRETS_DIRECTORY, "peer-ca.pem"),
     peerCertificates: join(path, SECRETS_DIRECTORY, "peers"),
@@ -353,6 +373,9 @@ function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterReco
     nodes: settings.nodes ?? nodesDefault,
     shards: 1,
     peerPortBase: settings.peerPortBase,
+    archive: null,
+    recoveryKeyFile: null,
+    standby: null,
   };
 }
 

@@ -2,7 +2,21 @@
 import { resolve } from "node:path";
 import { LaunchError } from "./launch-error.ts";
 
-export interface LaunchSettings {
+/** Each is null if its variable isn't set. */
+interface BackupSettings {
+  /** A URL, or "off". */
+  readonly archive: string | null;
+  /** A backup file to begin a new cluster with. */
+  readonly restoreFile: string | null;
+  /** An archive to begin a new cluster with. */
+  readonly restoreUrl: string | null;
+  readonly restoreTo: string | null;
+  readonly followUrl: string | null;
+  readonly timeline: string | null;
+  readonly recoveryKeyFile: string | null;
+}
+
+export interface LaunchSettings extends BackupSettings {
   /** null: as many as the data directory already has, or the default. */
   readonly nodes: number | null;
   /** null: as many as the data directory already has, or one. */
@@ -13,8 +27,6 @@ export interface LaunchSettings {
   readonly metricsPortBase: number;
   readonly etcdPortBase: number;
   readonly balancerPort: number;
-  /** A backup file to begin a new cluster with; null: none. */
-  readonly restoreFile: string | null;
   /** Start a new cluster from the most advanced survivor of a lost quorum. */
   readonly recovers: boolean;
   /** TLS for clients. */
@@ -39,7 +51,12 @@ const variables = {
   METRICS_PORT_BASE: "node N serves metrics on this port + N (default 8000)",
   ETCD_PORT_BASE: "etcd API of the leader; node N serves it on this port + N (default 2379)",
   BALANCER_PORT: "port of the load balancer (default 6500)",
-  RESTORE: "backup file to restore into a new cluster; KV_DATA must not have a cluster",
+  ARCHIVE: "file:///DIR or s3://BUCKET/PREFIX for continuous backups; kept until ARCHIVE=off",
+  RESTORE: "backup file or archive URL to restore; KV_DATA must not have a cluster",
+  RESTORE_TO: "revision, or time with an offset, to restore an archive to (default latest)",
+  RESTORE_TIMELINE: "timeline to restore or follow, if the archive has several",
+  FOLLOW: "archive URL to follow as a standby, until `kv promote`",
+  RECOVERY_KEY: "file with the archive's recovery key (default: secrets/recovery-key.txt)",
   RECOVER: "1: after a loss of quorum, start a new cluster from the most up-to-date survivor",
   TLS: "1: clients use TLS, with generated certificates (default 0: plain HTTP)",
   SAMPLES: "1: run the sample operations; 0: never, so that a new store stays unwritten",
@@ -70,12 +87,41 @@ function readNumber(env: Environment, name: LaunchVariable, bounds: Bounds): num
   throw new LaunchError(`${name} must be a whole number ${range}, not ${JSON.stringify(text)}`);
 }
 
+function checkUrl(name: LaunchVariable, text: string | null): string | null {
+  if (text === null || /^(file:\/\/\/|s3:\/\/)./.test(text)) return text;
+  throw new LaunchError(`${name} must be like file:///ABSOLUTE/PATH or s3://BUCKET/PREFIX`);
+}
+
+function readBackupSettings(env: Environment, cwd: string): BackupSettings {
+  const read = (name: LaunchVariable): string | null => env[name]?.trim() || null;
+  // The nodes' own setting must not get around the check for an archive that isn't empty.
+  const archive = read("ARCHIVE") ?? (env["KVCLUSTER_BACKUP_URL"] || null);
+  const [restore, recoveryKey] = [read("RESTORE"), read("RECOVERY_KEY")];
+  const restoreUrl = restore?.includes("://") ? checkUrl("RESTORE", restore) : null;
+  const followUrl = checkUrl("FOLLOW", read("FOLLOW"));
+  const [restoreTo, timeline] = [read("RESTORE_TO"), read("RESTORE_TIMELINE")];
+  if (restore !== null && followUrl !== null)
+    throw new LaunchError("RESTORE and FOLLOW are mutually exclusive");
+  if (restoreTo !== null && restoreUrl === null)
+    throw new LaunchError("RESTORE_TO needs an archive's URL in RESTORE");
+  if (timeline !== null && (restoreUrl ?? followUrl ?? archive) === null)
+    throw new LaunchError("RESTORE_TIMELINE needs an archive's URL in RESTORE or FOLLOW");
+  return {
+    archive: archive === "off" ? archive : checkUrl("ARCHIVE", archive),
+    restoreFile: restore === null || restoreUrl !== null ? null : resolve(cwd, restore),
+    restoreUrl,
+    restoreTo,
+    followUrl,
+    timeline,
+    recoveryKeyFile: recoveryKey === null ? null : resolve(cwd, recoveryKey),
+  };
+}
+
 const base: Bounds = { min: 1, max: 65_535 - NODES_MAX };
 
 /** @throws LaunchError naming the variable */
 export function readLaunchSettings(env: Environment, cwd: string): LaunchSettings {
   const directory = env["KV_DATA"]?.trim() ?? "";
-  const restoreFile = env["RESTORE"]?.trim() ?? "";
   return {
     nodes: readNumber(env, "NODES", { min: 1, max: NODES_MAX }),
     shards: readNumber(env, "SHARDS", { min: 1, max: SHARDS_MAX }),
@@ -85,7 +131,7 @@ export function readLaunchSettings(env: Environment, cwd: string): LaunchSetting
     metricsPortBase: readNumber(env, "METRICS_PORT_BASE", base) ?? 8_000,
     etcdPortBase: readNumber(env, "ETCD_PORT_BASE", base) ?? 2_379,
     balancerPort: readNumber(env, "BALANCER_PORT", { min: 1, max: 65_535 }) ?? 6_500,
-    restoreFile: restoreFile === "" ? null : resolve(cwd, restoreFile),
+    ...readBackupSettings(env, cwd),
     recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,
     showsSamples: env["SAMPLES"] ? readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1 : null,

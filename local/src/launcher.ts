@@ -6,6 +6,8 @@ import { readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
 import type { ShardAddress } from "@kvcluster/protocol";
+import { endStandby, hasCluster, prepareArchive } from "./archive-restore.ts";
+import { awaitArchived, withArchive } from "./archiving.ts";
 import { Balancer } from "./balancer/balancer.ts";
 import { EtcdRelay } from "./balancer/etcd-relay.ts";
 import { renewPeerCertificates, startTls, stopTls } from "./certificates.ts";
@@ -125,26 +127,19 @@ export class Launcher {
     const count = settings.nodes ?? directory.record.nodes;
     this.#wanted = new Set(Array.from({ length: count }, (_, i) => i + 1));
     const restored = settings.restoreFile === null ? 1 : await countShards(settings.restoreFile);
-    const stored = Math.max(restored, directory.record.shards);
-    const wanted = settings.shards ?? stored;
-    const present = (directory.shardNumbers().at(-1) ?? 0) + 1;
-    this.#shards = { wanted, known: Math.max(wanted, present, stored) };
+    this.#countShards(restored);
     await stopOrphans(this.#allNodesToRun(), print);
     const isRecovered = finishRecovery(this.#recoveryParts);
-    const nodes = this.#allNodesToRun();
-    const ports = neededPorts(settings, nodes);
-    assertDistinct(ports);
-    await assertFree(ports);
-    this.#assertNotStopping();
-    await this.#renewToken();
+    await this.#prepareNodes(directory);
     this.#tokenTimer = setInterval(() => this.#renewTokenLater(), TOKEN_RENEW_MS);
     this.#tokenTimer.unref();
-    if (settings.isSecure) this.#certificate = await startTls(directory);
-    else stopTls(directory);
-    await renewPeerCertificates(
-      directory.secrets,
-      nodes.map(({ name }) => name),
-    );
+    if (await prepareArchive(this.#recoveryParts)) {
+      this.#isNew = false;
+      // The archive has decided the number of shards, and a standby may have waited for months.
+      this.#countShards(1);
+      await this.#prepareNodes(directory);
+    }
+    const { wanted } = this.#shards;
     await this.#restore(directory, restored);
     if (wanted > directory.record.shards) directory.update({ shards: wanted });
     this.#startNodes(this.#nodesToRun(0));
@@ -153,6 +148,34 @@ export class Launcher {
     directory.update({ nodes: count, peerPortBase: settings.peerPortBase });
     if (this.#isSharded) await this.#startShards(directory);
     else await this.#startBalancer();
+    endStandby(directory);
+    if (directory.record.archive !== null) print(`Archiving to ${directory.record.archive.url}`);
+  }
+
+  /** @param restored the number of shards in a backup that is about to be restored */
+  #countShards(restored: number): void {
+    const directory = this.#openDirectory;
+    const stored = Math.max(restored, directory.record.shards);
+    const wanted = this.#parts.settings.shards ?? stored;
+    const present = (directory.shardNumbers().at(-1) ?? 0) + 1;
+    this.#shards = { wanted, known: Math.max(wanted, present, stored) };
+  }
+
+  /** Checks the ports, and renews the token and the certificates. */
+  async #prepareNodes(directory: ClusterDirectory): Promise<void> {
+    const { settings } = this.#parts;
+    const nodes = this.#allNodesToRun();
+    const ports = neededPorts(settings, nodes);
+    assertDistinct(ports);
+    await assertFree(ports);
+    this.#assertNotStopping();
+    await this.#renewToken();
+    if (settings.isSecure) this.#certificate = await startTls(directory);
+    else stopTls(directory);
+    await renewPeerCertificates(
+      directory.secrets,
+      nodes.map(({ name }) => name),
+    );
   }
 
   async #form(shard: number): Promise<void> {
@@ -243,9 +266,17 @@ export class Launcher {
     // The caller of `start` gets its error. Here it only has to be finished.
     await Promise.allSettled([this.#starting, this.#forming]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
+    if (this.#balancer !== null && this.#directory?.record.archive) await this.#awaitArchived();
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
     this.#directory?.release();
     this.#directory = null;
+  }
+
+  async #awaitArchived(): Promise<void> {
+    const endpoints = this.#processesOf(0).map(({ node }) => node.clientAddress);
+    const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
+    this.#parts.print(await awaitArchived(client));
+    await client.close();
   }
 
   /** Puts a backup into the first node; the others join it and receive its state. */
@@ -253,12 +284,7 @@ export class Launcher {
     const { settings, env, print } = this.#parts;
     const { restoreFile } = settings;
     if (restoreFile === null) return;
-    if (directory.record.clusterId !== null) {
-      throw new LaunchError(
-        `${directory.path} has a cluster already; RESTORE makes a new one.\n` +
-          "Set KV_DATA to another directory, or unset RESTORE.",
-      );
-    }
+    if (directory.record.clusterId !== null) throw hasCluster(directory, "RESTORE");
     print(`Restoring ${restoreFile}`);
     if (shards > 1) return await restoreShards(this.#recoveryParts, restoreFile, shards);
     const signal = this.#stopping.signal;
@@ -335,7 +361,8 @@ export class Launcher {
   }
 
   #startNodes(nodes: readonly LocalNode[]): void {
-    const { env, print } = this.#parts;
+    const { print } = this.#parts;
+    const env = withArchive(this.#recoveryParts);
     for (const node of nodes) {
       const process = new NodeProcess(node, {
         secrets: this.#openDirectory.secrets,

@@ -172,7 +172,7 @@ export interface NodeProcessParts {
 const LOG_TAIL_LINES = 12;
 
 /** Arguments that run one of the node's scripts: source or built, like this file. */
-export function nodeCommand(name: "main" | "snapshot-tool"): readonly string[] {
+export function nodeCommand(name: "main" | "snapshot-tool" | "backup-tool"): readonly string[] {
   const root = join(import.meta.dirname, "../../node");
   const isSource = import.meta.filename.endsWith(".ts");
   const script = join(root, isSource ? `src/bin/${name}.ts` : `dist/${name}.js`);

@@ -27,7 +27,7 @@ import { writeNodeConfig } from "./node-config.ts";
 import { writePrivateFile } from "./private-files.ts";
 import { cannotRestore, runSnapshotTool } from "./restore-node.ts";
 
-const UNFINISHED = "recovering";
+export const UNFINISHED = "recovering";
 const COMMITTED = "recovered";
 const CLUSTER_ID_FILE = "cluster-id";
 
@@ -133,7 +133,7 @@ async function buildShards(
 }
 
 /** @param outputs of the tool, for each shard */
-function commit(parts: RecoveryParts, outputs: readonly string[], verb: string): void {
+export function commit(parts: RecoveryParts, outputs: readonly string[], verb: string): void {
   const { directory, print } = parts;
   const shards = outputs.map((output) => JSON.parse(output));
   const { clusterId } = shards[0].identity;

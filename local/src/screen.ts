@@ -123,7 +123,8 @@ export function exportLine(parts: Found): readonly string[] {
   if (isFound(parts)) return [];
   const { balancer, caFile, tokenFile, cwd } = parts;
   const trust = caFile === null ? "" : ` KV_CA_FILE=${displayPath(cwd, caFile)}`;
-  return [`export KV_ENDPOINTS=${balancer} KV_TOKEN_FILE=${displayPath(cwd, tokenFile)}${trust}`];
+  const files = `KV_TOKEN_FILE=${displayPath(cwd, tokenFile)}${trust}`;
+  return [`export KV_ENDPOINTS=${balancer} ${files} KV_DATA=${displayPath(cwd, parts.dataDir)}`];
 }
 
 function kvFlagsOf(parts: Found): string {

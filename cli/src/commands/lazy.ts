@@ -7,7 +7,7 @@ import { actionOf, type Task } from "../session.ts";
 import type { ShellParts } from "../shell/shell.ts";
 import type { CliStreams } from "../streams.ts";
 
-function lazily<Flags>(load: () => Promise<Task<Flags>>): Task<Flags> {
+export function lazily<Flags>(load: () => Promise<Task<Flags>>): Task<Flags> {
   return async (...args) => await (await load())(...args);
 }
 

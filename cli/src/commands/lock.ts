@@ -28,7 +28,7 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
  * Runs a task that handles the termination signals. However often they arrive, the process doesn't
  * exit before the task has cleaned up.
  */
-export async function withStops(task: (stops: Stops) => Promise<void>): Promise<void> {
+export async function withStops<T>(task: (stops: Stops) => Promise<T>): Promise<T> {
   const stops: Stops = { isAsked: new AbortController(), pass: () => undefined };
   const stop = (signal: NodeJS.Signals): void => {
     stops.isAsked.abort(new Error(`stopped by ${signal}`));
@@ -36,7 +36,7 @@ export async function withStops(task: (stops: Stops) => Promise<void>): Promise<
   };
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
   try {
-    await task(stops);
+    return await task(stops);
   } finally {
     for (const signal of STOP_SIGNALS) process.off(signal, stop);
   }

@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
-import { snapshotToolCommand } from "../installed.ts";
+import { toolCommand } from "../installed.ts";
 import { actionOf, type Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
@@ -67,7 +67,7 @@ export async function runSnapshotTool(
   command: "inspect" | "verify" | "salvage" | "restore" | "wrap",
 ): Promise<unknown> {
   assertNamed("the file", words[0]);
-  const given = [...snapshotToolCommand(), command, ...words];
+  const given = [...toolCommand("snapshot-tool"), command, ...words];
   const run = promisify(execFile)(process.execPath, given, { env: session.streams.env });
   // The tool may end before it has read everything, and then its own error is the one to report.
   if (words.includes("-")) pipeline(session.streams.stdin, inputOf(run.child)).catch(() => {});

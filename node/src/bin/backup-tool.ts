@@ -16,7 +16,12 @@ import { summarize, Timelines } from "../archive/index.ts";
 import { ArchiveKeys, type KeySources } from "../backup/archive/archive-keys.ts";
 import { listChanges } from "../backup/archive/changes.ts";
 import { dumpPrefix, exportFile } from "../backup/archive/extract.ts";
-import { checkStore, generateRecoveryKey, pruneTimeline, readRecipient } from "../backup/archive/maintenance.ts";
+import {
+  checkStore,
+  generateRecoveryKey,
+  pruneTimeline,
+  readRecipient,
+} from "../backup/archive/maintenance.ts";
 import { planPromotion, planRestore } from "../backup/archive/plan.ts";
 import type { Reader } from "../backup/archive/reader.ts";
 import { parsePlan, restoreArchive } from "../backup/archive/restore.ts";

@@ -1,4 +1,4 @@
-/** The only test of `make test` with real nodes: it shows that the parts are wired together. */
+/** Shows with real nodes that the parts are wired together. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";

@@ -1,0 +1,188 @@
+/** The commands of `kv backup` that work on the archive alone, without a running cluster. */
+import { resolve } from "node:path";
+import { formatBytes } from "@kvcluster/client/health";
+import type {
+  ArchivedChange,
+  NodeIdentity,
+  RestorePlan,
+  RestoreTarget,
+  TimelineSummary,
+} from "@kvcluster/protocol";
+import { type Session, show } from "../session.ts";
+import { assertNamed, parseCount } from "../settings.ts";
+import { countOf, describeTest, formatDuration, formatTime, printPeriods } from "./display.ts";
+import { archiveUrl, parsePoint, readerFlags, type SourceFlags } from "./source.ts";
+import { runTool } from "./tool.ts";
+
+type Words = readonly string[];
+
+export async function keygen(session: Session, [file = ""]: Words): Promise<void> {
+  assertNamed("the file", file);
+  const result = await runTool<{ recipient: string }>(session, ["keygen", resolve(file)]);
+  await session.print(result, result.recipient);
+  if (session.format !== null) return;
+  await session.note(
+    `Add this public key to recoveryKeys. Keep ${file} apart from the cluster and the archive.`,
+  );
+}
+
+export async function check(session: Session, words: Words): Promise<void> {
+  const calls = ["put", "get", "list", "delete"] as const;
+  type Times = Record<`${(typeof calls)[number]}Ms`, number>;
+  const times = await runTool<Times>(session, ["check", archiveUrl(session, words)]);
+  if (session.wantsDocuments) return await session.printDocument(times);
+  const rows = calls.map((call) => [call, "ok", formatDuration(times[`${call}Ms`])]);
+  await session.printTable([["CALL", "RESULT", "TIME"], ...rows]);
+}
+
+export async function list(session: Session, words: Words): Promise<void> {
+  const url = archiveUrl(session, words);
+  const result = await runTool<{ timelines: TimelineSummary[] }>(session, ["list", url]);
+  if (session.wantsDocuments) return await session.printDocument(result);
+  if (result.timelines.length === 0) return await session.note("the archive is empty");
+  for (const [at, timeline] of result.timelines.entries()) {
+    if (session.format === "value") await session.printLine(timeline.timeline);
+    else {
+      if (at > 0) await session.printLine("");
+      await printTimeline(session, timeline);
+    }
+  }
+}
+
+async function printTimeline(session: Session, summary: TimelineSummary): Promise<void> {
+  await session.printFields([
+    ["timeline", summary.timeline],
+    ["began", formatTime(summary.beganAtMs)],
+    ...(summary.parent === null ? [] : [["restored from", summary.parent]]),
+    ["restore test", describeTest(summary.lastTest)],
+  ]);
+  await session.printLine("");
+  await printPeriods(session, summary.periods);
+  const rows = summary.fullBackups.map(({ timeMs, shard, revision, bytes }) => [
+    formatTime(timeMs),
+    String(shard),
+    String(revision),
+    formatBytes(bytes),
+  ]);
+  if (rows.length === 0) return;
+  await session.printLine("");
+  await session.printTable([["FULL BACKUP", "SHARD", "REVISION", "SIZE"], ...rows]);
+}
+
+interface ChangesFlags extends SourceFlags {
+  readonly from?: string;
+  readonly prefix?: string;
+  readonly deletes?: boolean;
+  readonly limit: string;
+}
+
+export async function changes(session: Session, words: Words, flags: ChangesFlags): Promise<void> {
+  type Result = { from: RestoreTarget; changes: ArchivedChange[]; omitted: number };
+  assertNamed("--prefix", flags.prefix);
+  const result = await runTool<Result>(session, ["changes", archiveUrl(session, words)], {
+    ...readerFlags(session, flags),
+    from: parsePoint(flags.from, "--from"),
+    prefix: session.currentPrefix + (flags.prefix ?? "") || undefined,
+    deletes: flags.deletes,
+    limit: String(parseCount(flags.limit, "--limit")),
+  });
+  if (session.wantsDocuments) return await session.printDocument(result);
+  const last = result.changes.at(-1);
+  if (last === undefined)
+    return await session.note(`no such changes are archived since ${describeTarget(result.from)}`);
+  const head = ["TIME", "REVISION", "PUTS", "DELETES", "KEYS"];
+  await session.printTable([head, ...result.changes.map(changeRow)]);
+  if (result.omitted > 0)
+    await session.note(`omitted ${countOf(result.omitted, "earlier revision")}: see --limit`);
+  if (session.isTerminal)
+    await session.note(`--to ${last.revision - 1} selects the state before the last row`);
+}
+
+function changeRow({ timeMs, revision, puts, deletes, keys }: ArchivedChange): readonly string[] {
+  const names = keys.map(({ key, keyBase64 }) =>
+    key === undefined ? `base64:${keyBase64}` : show(Buffer.from(key)),
+  );
+  if (puts + deletes > keys.length) names.push("…");
+  return [formatTime(timeMs), ...[revision, puts, deletes].map(String), names.join(", ")];
+}
+
+function describeTarget(target: RestoreTarget): string {
+  if (target.type === "latest") return "the latest point";
+  return target.type === "time" ? formatTime(target.timeMs) : `revision ${target.revision}`;
+}
+
+export async function exportFile(
+  session: Session,
+  words: Words,
+  flags: SourceFlags & { readonly file: string },
+): Promise<void> {
+  const { file } = flags;
+  const call = ["export", archiveUrl(session, words)];
+  type Result = { revision: number; bytes: number };
+  const result = await runTool<Result>(session, call, { ...readerFlags(session, flags), file });
+  await session.print(result, `${file}: ${formatBytes(result.bytes)}, revision ${result.revision}`);
+}
+
+interface RestoreFlags extends SourceFlags {
+  readonly config?: string;
+  readonly dryRun?: boolean;
+  readonly plan?: string;
+  readonly shards?: string;
+}
+
+export async function restore(session: Session, words: Words, flags: RestoreFlags): Promise<void> {
+  const url = archiveUrl(session, words);
+  const reader = readerFlags(session, flags);
+  if (flags.dryRun === true) {
+    const plan = await runTool<RestorePlan>(session, ["plan", url], reader);
+    const what = `${countOf(plan.shards, "shard")} of timeline ${plan.timeline}`;
+    return await session.print(plan, `would restore ${what} to ${describeTarget(plan.target)}`);
+  }
+  type Result =
+    | { isUnused: true }
+    | { identity: NodeIdentity; keys: number; restoredRevision: number };
+  const { config, plan, shards } = flags;
+  const result = await runTool<Result>(session, ["restore", url], {
+    ...reader,
+    config,
+    plan,
+    shards,
+  });
+  if ("isUnused" in result)
+    return await session.print(result, "the archive has no data for this node's shard");
+  const what = `${countOf(result.keys, "key")} of revision ${result.restoredRevision}`;
+  await session.print(result, `restored ${what} as the new cluster ${result.identity.clusterId}`);
+}
+
+export async function test(session: Session, words: Words, flags: SourceFlags): Promise<void> {
+  type Result = { revision: number; keys: number; durationMs: number };
+  const call = ["test", archiveUrl(session, words)];
+  const result = await runTool<Result>(session, call, readerFlags(session, flags));
+  const what = `${countOf(result.keys, "key")} of revision ${result.revision}`;
+  await session.print(
+    result,
+    `passed: restored and checked ${what} in ${formatDuration(result.durationMs)}`,
+  );
+}
+
+interface PruneFlags {
+  readonly timeline: string;
+  readonly dryRun?: boolean;
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+export async function prune(session: Session, words: Words, flags: PruneFlags): Promise<void> {
+  type Result = { objects: number; bytes: number };
+  const { timeline, force, dryRun = false, yes = false } = flags;
+  const call = ["prune", archiveUrl(session, words)];
+  const describe = ({ objects, bytes }: Result): string =>
+    `${countOf(objects, "object")} (${formatBytes(bytes)}) of timeline ${timeline}`;
+  if (dryRun || !yes) {
+    const found = await runTool<Result>(session, call, { timeline, force, "dry-run": true });
+    if (dryRun) return await session.print(found, `would delete ${describe(found)}`);
+    await session.requireConfirmation(`Delete ${describe(found)}? This can't be undone.`);
+  }
+  const deleted = await runTool<Result>(session, call, { timeline, force });
+  await session.print(deleted, `deleted ${describe(deleted)}`);
+}

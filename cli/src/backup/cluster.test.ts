@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ShardBackupStatus } from "@kvcluster/client";
+import { startBackend } from "../../../client/testing/http/backend.ts";
+import { kv } from "../../testing/cli.ts";
+
+const healthy: ShardBackupStatus = {
+  ...{ shard: 0, clusterId: "c", isEnabled: true, isListed: true, isRestorable: true },
+  ...{ demotedAt: null, revision: 9, archivedRevision: 9, lagMs: 0, logShare: 0 },
+  ...{ periods: [], fullBackups: [], nextFullMs: null, runningFull: null, lastTest: null },
+  ...{ keysNeeded: [], hasKeyRecovery: true, problems: [] },
+};
+
+/** @param responses the shards of each response; the last one is repeated */
+async function run(command: string, responses: readonly Partial<ShardBackupStatus>[][]) {
+  const node = await startBackend("a");
+  const methods: unknown[] = [];
+  node.behaviour = ({ method }, response) => {
+    const changes = responses[methods.push(method) - 1] ?? responses.at(-1) ?? [];
+    const shards = changes.map((change, shard) => ({ ...healthy, ...change, shard }));
+    response.end(JSON.stringify({ timeline: "c", periods: [], shards }));
+  };
+  const ran = await kv(command.split(" "), { env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t" } });
+  return { ...ran, methods: methods.join(" ") };
+}
+
+test("kv backup status shows which shard fails, with the server's error", async () => {
+  const problems = [{ task: "log", code: "AccessDenied", message: "no" }] as const;
+  const { out } = await run("backup status", [[{}, { problems, lagMs: 300_000, logShare: 0.5 }]]);
+  assert.match(out, /^1 +FAILING +9 +9 +5 min +50 %/m);
+  assert.match(out, /shard 1: archiving the log fails with AccessDenied: no/);
+});
+
+test("kv demote waits for the demotion's entry, and for shards with a lower revision", async () => {
+  const first = { demotedAt: 9 };
+  const { code, methods } = await run("demote", [
+    [first, { demotedAt: 4, lagMs: 1 }],
+    [first, { demotedAt: 4, revision: 4, archivedRevision: 4 }],
+    [first, { demotedAt: 4 }],
+  ]);
+  assert.deepEqual([code, methods], [0, "POST GET GET"]);
+});
+
+test("kv backup now asks again if a new leader doesn't know of the request", async () => {
+  const running = [{ runningFull: { bytes: 0, totalBytes: 1 } }];
+  const done = [{ fullBackups: [{ revision: 9, timeMs: 1, bytes: 2_048 }] }];
+  const { out, methods } = await run("backup now", [running, [{}], running, done]);
+  assert.deepEqual([out, methods], ["the full backup is complete: 2.0 KiB\n", "POST GET POST GET"]);
+});

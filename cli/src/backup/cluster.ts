@@ -1,0 +1,206 @@
+/** `kv backup status`, `kv backup now` and `kv demote`, which ask the running cluster. */
+import type { BackupStatus, ClusterAdmin, ShardBackupStatus } from "@kvcluster/client";
+import { formatBytes } from "@kvcluster/client/health";
+import { KVClientError, pause } from "@kvcluster/client/internal";
+import type { BackupProgress } from "@kvcluster/protocol";
+import { escapeControls } from "../output/yaml.ts";
+import type { Session } from "../session.ts";
+import {
+  describeTest,
+  formatAge,
+  formatDuration,
+  formatTime,
+  printPeriods,
+  StageProgress,
+  waitingFor,
+} from "./display.ts";
+import { withSignal } from "./tool.ts";
+
+const POLL_MS = 250;
+/** How long a command keeps waiting while the cluster or its archive fails. */
+const OUTAGE_MS_MAX = 60_000;
+/** A new leader doesn't know of a request for a full backup, so it's repeated. */
+const FULL_REQUESTS_MAX = 4;
+const DISABLED = "continuous backups are off: see docs/operations/archive.md";
+
+export async function status(session: Session): Promise<void> {
+  const found = await session.withClient(({ admin }) => admin.backupStatus());
+  if (session.wantsDocuments) return await session.printDocument(found);
+  const { timeline, shards, periods } = found;
+  const warnings = shards.flatMap((shard) =>
+    warningsOf(shard).map((text) => (shards.length > 1 ? `shard ${shard.shard}: ${text}` : text)),
+  );
+  if (!shards.some(({ isEnabled }) => isEnabled))
+    return await session.printLine([DISABLED, ...warnings].join("\n"));
+  const head = ["SHARD", "STATE", "REVISION", "ARCHIVED", "LAG", "LOG USED", "FULL BACKUP"];
+  await session.printTable([head, ...shards.map(shardRow)]);
+  if (session.format === "value") return;
+  await session.printLine("");
+  if (shards.every(({ isListed }) => isListed)) await printPeriods(session, periods);
+  else await session.printLine("The restorable periods are unknown until the archive is listed.");
+  const nextMs = Math.min(...shards.flatMap(({ nextFullMs }) => nextFullMs ?? []));
+  await session.printLine("");
+  await session.printFields([
+    ["timeline", timeline],
+    ["next full backup", Number.isFinite(nextMs) ? formatTime(nextMs) : "-"],
+    ["restore test", shards[0]?.isListed ? describeTest(shards[0].lastTest) : "-"],
+    ["keys needed", [...new Set(shards.flatMap(({ keysNeeded }) => keysNeeded))].join(", ") || "-"],
+  ]);
+  if (warnings.length > 0)
+    await session.printLine(`\n${session.paint("yellow", warnings.join("\n"))}`);
+}
+
+function stateOf(shard: ShardBackupStatus): string {
+  if (!shard.isEnabled) return "off";
+  if (shard.problems.some(({ task }) => task !== "delete")) return "FAILING";
+  return shard.isRestorable ? "archiving" : "not restorable";
+}
+
+function shardRow(shard: ShardBackupStatus): readonly string[] {
+  const last = shard.fullBackups.at(-1);
+  const full = last === undefined ? "-" : `${formatAge(last.timeMs)}, ${formatBytes(last.bytes)}`;
+  return [
+    String(shard.shard),
+    stateOf(shard),
+    String(shard.revision),
+    String(shard.archivedRevision),
+    formatDuration(shard.lagMs),
+    `${Math.round(shard.logShare * 100)} %`,
+    shard.runningFull === null ? full : `running, ${formatBytes(shard.runningFull.bytes)}`,
+  ];
+}
+
+const taskNames = {
+  log: "archiving the log",
+  full: "the full backup",
+  list: "listing the archive",
+  delete: "deleting old objects",
+} as const;
+
+function warningsOf({
+  problems,
+  demotedAt,
+  isEnabled,
+  hasKeyRecovery,
+}: ShardBackupStatus): readonly string[] {
+  return [
+    ...problems.map(({ task, code, message }) =>
+      escapeControls(`${taskNames[task]} fails with ${code}: ${message}`),
+    ),
+    demotedAt !== null && `read-only since its demotion at revision ${demotedAt}`,
+    isEnabled && !hasKeyRecovery && "no recovery key: a restore needs a copy of the key ring",
+  ].filter((text) => text !== false);
+}
+
+interface Wait {
+  readonly start: (admin: ClusterAdmin) => Promise<BackupStatus>;
+  /** Returns null when the wait is over. */
+  readonly progressOf: (status: BackupStatus) => BackupProgress | null;
+  /** What remains true if the command stops waiting. */
+  readonly otherwise: string;
+}
+
+function startAndWait(session: Session, wait: Wait): Promise<BackupStatus> {
+  const display = new StageProgress(session);
+  const follow = async (admin: ClusterAdmin, signal: AbortSignal): Promise<BackupStatus> => {
+    let latest = await wait.start(admin);
+    let problem: string | null = null;
+    let healthyAtMs = performance.now();
+    for (let progress = wait.progressOf(latest); progress; progress = wait.progressOf(latest)) {
+      if (problem === null) healthyAtMs = performance.now();
+      if (signal.aborted || performance.now() - healthyAtMs > OUTAGE_MS_MAX) {
+        throw new Error(`stopped waiting${problem ? ` (${problem})` : ""}. ${wait.otherwise}`);
+      }
+      await display.show(problem === null ? progress : waitingFor(`a retry after ${problem}`));
+      await pause(POLL_MS, signal);
+      try {
+        latest = await admin.backupStatus();
+        problem = uploadProblemOf(latest);
+      } catch (error) {
+        if (!(error instanceof KVClientError && error.retryable)) throw error;
+        problem = error.message;
+      }
+    }
+    return latest;
+  };
+  return session
+    .withClient(({ admin }) => withSignal(session, (signal) => follow(admin, signal)))
+    .finally(() => display.clear());
+}
+
+function uploadProblemOf({ shards }: BackupStatus): string | null {
+  const problem = shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete");
+  return problem === undefined ? null : escapeControls(`${problem.code}: ${problem.message}`);
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}
+
+function lastFullBytes({ fullBackups }: ShardBackupStatus): number {
+  return fullBackups.at(-1)?.bytes ?? 0;
+}
+
+export async function now(session: Session): Promise<void> {
+  /** The time of each shard's last full backup before the request, by cluster ID. */
+  const before = new Map<string, number>();
+  for (let requests = 0; requests < FULL_REQUESTS_MAX; requests += 1) {
+    const result = await requestFull(session, (shard) => {
+      if (!before.has(shard.clusterId)) before.set(shard.clusterId, lastFullMs(shard));
+    });
+    if (result.shards.some((one) => lastFullMs(one) === before.get(one.clusterId))) continue;
+    const size = formatBytes(sum(result.shards.map(lastFullBytes)));
+    return await session.print(result, `the full backup is complete: ${size}`);
+  }
+  throw new Error("the full backup didn't finish, because the leader kept changing");
+}
+
+function lastFullMs({ fullBackups }: ShardBackupStatus): number {
+  return fullBackups.at(-1)?.timeMs ?? 0;
+}
+
+function requestFull(
+  session: Session,
+  onListed: (shard: ShardBackupStatus) => void,
+): Promise<BackupStatus> {
+  return startAndWait(session, {
+    start: (admin) => admin.startFullBackup(),
+    progressOf: ({ shards }) => {
+      if (!shards.every(({ isEnabled }) => isEnabled)) throw new Error(DISABLED);
+      for (const shard of shards) if (shard.isListed) onListed(shard);
+      if (shards.every((one) => one.isListed && one.runningFull === null)) return null;
+      const done = sum(shards.map((one) => one.runningFull?.bytes ?? lastFullBytes(one)));
+      const total = sum(shards.map((one) => one.runningFull?.totalBytes ?? lastFullBytes(one)));
+      return { stage: "uploading", unit: "bytes", done, total };
+    },
+    otherwise: "The full backup is still requested: see kv backup status",
+  });
+}
+
+export async function demote(
+  session: Session,
+  _words: readonly string[],
+  flags: { readonly yes?: boolean },
+): Promise<void> {
+  if (flags.yes !== true) await session.confirm(`Reject all writes to ${session.clusterName}?`);
+  const result = await startAndWait(session, {
+    start: (admin) => admin.demoteCluster(),
+    progressOf: ({ shards }) => {
+      if (shards.some(({ demotedAt }) => demotedAt === null))
+        throw new Error("the store was promoted again meanwhile");
+      const revision = Math.max(...shards.map(({ demotedAt }) => demotedAt ?? 0));
+      const isDone = shards.every((one) => !one.isEnabled || isDemotionArchived(one, revision));
+      return isDone ? null : waitingFor("the demotion to be archived");
+    },
+    otherwise: "The store is read-only, but the archive may lack writes. kv promote undoes this",
+  });
+  const archived = result.shards.every(({ isEnabled }) => isEnabled)
+    ? "and all its writes are archived"
+    : "but it has no archive for a standby to follow";
+  await session.print(result, `the store is read-only, ${archived}`);
+}
+
+/** The demotion's entry has no revision of its own, so only the lag shows that it's archived. */
+function isDemotionArchived(shard: ShardBackupStatus, revision: number): boolean {
+  return shard.isRestorable && shard.lagMs === 0 && shard.archivedRevision >= revision;
+}

@@ -1,0 +1,138 @@
+/** Declares `kv backup`, `kv demote` and `kv promote`. Their code is loaded when they run. */
+import { type Command, Option } from "commander";
+import { lazily } from "../commands/lazy.ts";
+import { actionOf, type Task } from "../session.ts";
+import type { CliStreams } from "../streams.ts";
+
+const HELP = `
+[url] is file:///DIRECTORY or s3://BUCKET/PREFIX. A <point> is a revision, a time
+such as 2026-03-01T12:00:00Z, an age such as 15m, or "latest".
+
+Environment (the defaults are those of the cluster of make run):
+  KV_ARCHIVE            the archive's URL
+  KV_KEY_RING_FILE      the cluster's key ring
+  KV_RECOVERY_KEY_FILE  a recovery key, instead of the key ring
+
+Example: find an accidental delete, and undo it
+  kv backup changes --deletes --prefix users/
+  kv backup restore-prefix --prefix users/ --to 1041`;
+
+const TO = ["--to <point>", "a revision, a time, or an age such as 15m (default: latest)"] as const;
+
+function run<Name extends string>(
+  streams: CliStreams,
+  load: () => Promise<Readonly<Record<NoInfer<Name>, Task<never>>>>,
+  name: Name,
+): ReturnType<typeof actionOf> {
+  return actionOf(
+    streams,
+    lazily(async () => (await load())[name]),
+  );
+}
+
+const cluster = () => import("./cluster.ts");
+const archive = () => import("./archive.ts");
+
+/** Declares a command that decrypts the archive. */
+function addReader(group: Command, name: string): Command {
+  return group
+    .command(`${name} [url]`)
+    .option("--timeline <id>", "the timeline to read, if the archive has several")
+    .option("--key-ring <file>", "the key ring of the archived cluster")
+    .option("--recovery-key <file>", "a recovery key, instead of the key ring")
+    .option("--key-service <socket>", "the key service that has wrapped the keys")
+    .option("--scratch <directory>", "where to put temporary data, up to the store's size");
+}
+
+export function addBackupCommands(program: Command, streams: CliStreams): void {
+  const group = program
+    .command("backup")
+    .description("inspect, test and restore continuous backups")
+    .addHelpText("after", HELP);
+  group
+    .command("status")
+    .description("show the running cluster's lag and restorable periods")
+    .action(run(streams, cluster, "status"));
+  group
+    .command("now")
+    .description("take a full backup, and wait for it")
+    .action(run(streams, cluster, "now"));
+  group
+    .command("list [url]")
+    .description("show the timelines, periods and full backups")
+    .action(run(streams, archive, "list"));
+  group
+    .command("check [url]")
+    .description("try to put, get, list and delete an object")
+    .action(run(streams, archive, "check"));
+  addReaders(group, streams);
+  group
+    .command("prune [url]")
+    .description("delete an old timeline")
+    .requiredOption("--timeline <id>", "the timeline to delete")
+    .option("--dry-run", "only show what would be deleted")
+    .option("--force", "also if the timeline seems to be in use")
+    .option("--yes", "don't ask for confirmation")
+    .action(run(streams, archive, "prune"));
+  group
+    .command("keygen <file>")
+    .description("create a recovery key, and print its public key")
+    .action(run(streams, archive, "keygen"));
+  program
+    .command("demote")
+    .description("make the store read-only, and wait until a standby can take over without loss")
+    .option("--yes", "don't ask for confirmation")
+    .action(run(streams, cluster, "demote"));
+  program
+    .command("promote")
+    .description("promote the standby in KV_DATA, or make a demoted store writable again")
+    .option("--force", "promote the standby without a demotion; the last writes may be lost")
+    .option("--yes", "don't ask for confirmation")
+    .action(run(streams, () => import("./promote.ts"), "promote"));
+}
+
+function addReaders(group: Command, streams: CliStreams): void {
+  addReader(group, "changes")
+    .description("show when keys were written or deleted")
+    .option("--from <point>", "a revision, a time, or an age (default: the last hour)")
+    .option(...TO)
+    .option("--prefix <prefix>", "only keys that start with this")
+    .option("--deletes", "only deletes")
+    .option("--limit <n>", "show the last n revisions", "50")
+    .action(run(streams, archive, "changes"));
+  addReader(group, "export")
+    .description("write one moment to a file, as kv snapshot save does")
+    .requiredOption("--file <file>", "the file to write")
+    .option(...TO)
+    .action(run(streams, archive, "exportFile"));
+  addReader(group, "restore")
+    .description("start a new cluster from the archive, on an empty node")
+    .option(...TO)
+    .option("--config <file>", "the new node's configuration")
+    .option("--dry-run", "only check the keys and the target, and print the plan")
+    .option("--plan <json>", "the output of --dry-run --json; the same for all shards")
+    .option("--shards <members>", "NAME=PEER_ADDRESS,… of the first node of each shard")
+    .action(run(streams, archive, "restore"));
+  const modes = "add missing keys, also overwrite changed ones, or also delete newer ones";
+  addReader(group, "restore-prefix")
+    .description("put keys of the running cluster back as they were")
+    .requiredOption("--to <point>", 'a revision, a time, an age such as 15m, or "latest"')
+    .option("--prefix <prefix>", "the keys to restore")
+    .addOption(new Option("--all", "restore all keys").conflicts("prefix"))
+    .option("--into <prefix>", "write the keys with this prefix instead")
+    .addOption(
+      new Option("--mode <mode>", modes)
+        .choices(["add", "overwrite", "mirror"])
+        .default("overwrite"),
+    )
+    .option("--dry-run", "only show the plan")
+    .option("--yes", "don't ask for confirmation")
+    .addHelpText(
+      "after",
+      "\nKeys that change after the plan are left alone. The exit code is then 4.",
+    )
+    .action(run(streams, () => import("./restore-prefix.ts"), "restorePrefix"));
+  addReader(group, "test")
+    .description("restore into a temporary directory, and check every value")
+    .action(run(streams, archive, "test"));
+}

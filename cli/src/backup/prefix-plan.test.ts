@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import { Entry } from "@kvcluster/client";
+import { makeDirectory } from "../../testing/cli.ts";
+import { PlanFile } from "./plan-file.ts";
+import { type Mode, planPrefix } from "./prefix-plan.ts";
+
+const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
+const text = (data: Uint8Array): string => Buffer.from(data).toString("latin1");
+
+/** Rows are like `key=value`. The value "leased" has a lease. */
+function dumpOf(rows: string): string[] {
+  const lines = rows.split(" ").map((row) => {
+    const [keyBase64, valueBase64] = row.split("=").map(btoa);
+    return { keyBase64, valueBase64, hasLease: row.endsWith("leased") };
+  });
+  return [...lines, { end: true, revision: 5, keys: lines.length }].map((one) =>
+    JSON.stringify(one),
+  );
+}
+
+async function writesOf(
+  dump: readonly string[],
+  rows: string,
+  { mode = "mirror" as Mode, into = "p/" } = {},
+): Promise<string> {
+  const entries = rows.split(" ").map((row) => {
+    const [key = "", value = ""] = row.split("=");
+    const fields = { modRevision: 9, createRevision: 2, version: 3 };
+    const lease = value === "leased" ? "7" : null;
+    return new Entry({ key: bytes(key), value: bytes(value), lease, ...fields });
+  });
+  const writes: string[] = [];
+  await planPrefix({
+    ...{ prefix: "p/", into, mode, dump: Readable.from(dump) },
+    live: Readable.from(entries)[Symbol.asyncIterator](),
+    onWrite: ({ key, value, modRevision }) => {
+      writes.push(`${text(key)}=${value && text(value)}@${modRevision}`);
+      return Promise.resolve();
+    },
+  });
+  return writes.join(" ");
+}
+
+test("each mode writes only its own differences, guarded by the live revision", async () => {
+  const plan = (mode: Mode) =>
+    writesOf(dumpOf("p/b= p/c=1 p/\xfe=1"), "p/a=2 p/c=1 p/\xfe=2 p/\xff=2", { mode });
+  assert.equal(await plan("add"), "p/b=@0");
+  assert.equal(await plan("overwrite"), "p/b=@0 p/\xfe=1@9");
+  assert.equal(await plan("mirror"), "p/a=null@9 p/b=@0 p/\xfe=1@9 p/\xff=null@9");
+});
+
+test("keys that had or have a lease are never written or deleted", async () => {
+  assert.equal(
+    await writesOf(dumpOf("p/a=leased p/b=leased p/c=1"), "p/b=2 p/c=leased p/d=leased"),
+    "",
+  );
+});
+
+test("with another prefix, keys are compared under their new names", async () => {
+  assert.equal(await writesOf(dumpOf("p/a=1 p/b=1"), "old/a=1", { into: "old/" }), "old/b=1@0");
+});
+
+test("a dump that is cut anywhere, lacks a line or is out of order gives no plan", async () => {
+  const dump = dumpOf("p/a=1 p/b=1");
+  const whole = dump.join("\n");
+  const cuts = Array.from(whole, (_, at) => whole.slice(0, at).split("\n"));
+  for (const lines of [
+    ...cuts,
+    dump.slice(1),
+    ...["p/b=1 p/a=1", "p/a=1 p/a=1", "q=1"].map(dumpOf),
+  ]) {
+    await assert.rejects(writesOf(lines, "p/a=1 p/b=1"), /Nothing was changed/);
+  }
+});
+
+test("the plan's file has no name, and returns the writes in bounded batches", async (t) => {
+  const directory = makeDirectory();
+  const file = await PlanFile.create(directory);
+  t.after(() => file.close());
+  const values = [...Array(130).fill(null), Buffer.alloc(1_500_000, 1), Buffer.alloc(0)];
+  const writes = values.map((value, at) => ({ key: Buffer.of(at), value, modRevision: at }));
+  for (const write of writes) await file.add(write);
+  assert.deepEqual(readdirSync(directory), []);
+  const batches = await Array.fromAsync(file.batches());
+  assert.deepEqual(
+    batches.map(({ length }) => length),
+    [128, 2, 1, 1],
+  );
+  assert.deepEqual(batches.flat(), writes);
+});

@@ -1,0 +1,165 @@
+/**
+ * Plans a prefix restore with a merge join of the archived and the live keys. It never writes to
+ * the store. A dump that is incomplete or out of order fails the whole plan, because its missing
+ * keys would look like keys to delete.
+ */
+import type { Entry, KVStoreClient } from "@kvcluster/client";
+import { KVClientError } from "@kvcluster/client/internal";
+import { prefixEnd } from "@kvcluster/protocol";
+import { show } from "../session.ts";
+import type { PlannedWrite } from "./plan-file.ts";
+
+export type Mode = "add" | "overwrite" | "mirror";
+export type Action =
+  | "add"
+  | "overwrite"
+  | "delete"
+  | "unchanged"
+  | "keepChanged"
+  | "keepNewer"
+  | "skipLeased";
+
+const EXAMPLES_MAX = 10;
+
+/** A number of keys, and the first few of them. */
+export class Tally {
+  count = 0;
+  readonly examples: string[] = [];
+
+  add(key: Uint8Array): void {
+    this.count += 1;
+    if (this.examples.length < EXAMPLES_MAX) this.examples.push(show(key));
+  }
+}
+
+export interface PrefixPlan {
+  /** Of the archived state. */
+  readonly revision: number;
+  readonly keys: Readonly<Record<Action, Tally>>;
+}
+
+export interface PlanParts {
+  readonly prefix: string;
+  readonly into: string;
+  readonly mode: Mode;
+  /** The output of the backup tool's `dump`. */
+  readonly dump: AsyncIterable<string>;
+  /** The keys with the prefix `into`, in order. */
+  readonly live: AsyncIterator<Entry, void>;
+  readonly onWrite: (write: PlannedWrite) => Promise<void>;
+}
+
+interface ArchivedKey {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly hasLease: boolean;
+}
+
+function chooseAction(mode: Mode, archived: ArchivedKey | null, live: Entry | null): Action {
+  if (archived?.hasLease || live?.lease) return "skipLeased";
+  if (live === null) return "add";
+  if (archived === null) return mode === "mirror" ? "delete" : "keepNewer";
+  if (archived.value.equals(live.value)) return "unchanged";
+  return mode === "add" ? "keepChanged" : "overwrite";
+}
+
+/** If this throws, the writes that it has reported must be discarded. */
+export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
+  const keys = {
+    add: new Tally(),
+    overwrite: new Tally(),
+    delete: new Tally(),
+    unchanged: new Tally(),
+    keepChanged: new Tally(),
+    keepNewer: new Tally(),
+    skipLeased: new Tally(),
+  };
+  const record = async (key: Uint8Array, archived: ArchivedKey | null, live: Entry | null) => {
+    const action = chooseAction(parts.mode, archived, live);
+    keys[action].add(key);
+    if (action !== "add" && action !== "overwrite" && action !== "delete") return;
+    await parts.onWrite({
+      key,
+      value: archived?.value ?? null,
+      modRevision: live?.modRevision ?? 0,
+    });
+  };
+  // The first page is read when the dump begins, which may be minutes after the tool's start.
+  let next: IteratorResult<Entry, void> | undefined;
+  /** Records the live keys before `key`, or all if it's null. Returns the entry of `key`. */
+  const advanceTo = async (key: Buffer | null): Promise<Entry | null> => {
+    next ??= await parts.live.next();
+    while (!next.done && (key === null || key.compare(next.value.key) >= 0)) {
+      const entry = next.value;
+      next = await parts.live.next();
+      if (key?.equals(entry.key)) return entry;
+      await record(entry.key, null, entry);
+    }
+    return null;
+  };
+  const revision = await readDump(parts, async (one) =>
+    record(one.key, one, await advanceTo(one.key)),
+  );
+  await advanceTo(null);
+  return { revision, keys };
+}
+
+/** Visits each key under its new name. @returns the dump's revision */
+async function readDump(
+  parts: PlanParts,
+  visit: (key: ArchivedKey) => Promise<void>,
+): Promise<number> {
+  const [prefix, into] = [Buffer.from(parts.prefix), Buffer.from(parts.into)];
+  let previous = Buffer.alloc(0);
+  let count = 0;
+  let end: { readonly revision: number; readonly keys: number } | null = null;
+  for await (const line of parts.dump) {
+    // A line that was cut off isn't counted. The parser's error would quote a value.
+    if (!line.endsWith("}")) continue;
+    const row = JSON.parse(line);
+    if (row.end === true) {
+      end = row;
+      continue;
+    }
+    const key = Buffer.from(row.keyBase64, "base64");
+    if (key.compare(previous) <= 0 || !key.subarray(0, prefix.length).equals(prefix)) {
+      throw new Error(`the archived key ${show(key)} is out of order. Nothing was changed`);
+    }
+    previous = key;
+    count += 1;
+    await visit({
+      key: Buffer.concat([into, key.subarray(prefix.length)]),
+      value: Buffer.from(row.valueBase64, "base64"),
+      hasLease: row.hasLease,
+    });
+  }
+  if (end?.keys === count) return end.revision;
+  throw new Error("the list of archived keys is incomplete. Nothing was changed");
+}
+
+/** Continues at a newer revision after a compaction: each write has its own guard anyway. */
+export async function* liveEntries(
+  client: KVStoreClient,
+  prefix: string,
+  signal: AbortSignal,
+): AsyncGenerator<Entry, void, void> {
+  const end = prefix === "" ? {} : { end: prefixEnd(Buffer.from(prefix)) };
+  let last: Uint8Array | null = null;
+  for (;;) {
+    const start: Uint8Array | null = last;
+    try {
+      for await (const entry of client.list({
+        ...(start === null ? { prefix } : { start, ...end }),
+        signal,
+      })) {
+        if (start !== null && Buffer.compare(entry.key, start) === 0) continue;
+        last = entry.key;
+        yield entry;
+      }
+      return;
+    } catch (error) {
+      const isCompacted = error instanceof KVClientError && error.code === "REVISION_COMPACTED";
+      if (!isCompacted || last === start) throw error;
+    }
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Applies the plan of a prefix restore in transactions. Each write is guarded by the revision that
+ * the plan has seen, so a later write of somebody else is never overwritten.
+ */
+import type { KVStoreClient, Transaction } from "@kvcluster/client";
+import { KVClientError } from "@kvcluster/client/internal";
+import type { Batch } from "./plan-file.ts";
+import { Tally } from "./prefix-plan.ts";
+
+const BATCHES_IN_MEMORY_MAX = 4;
+/** Only reached by the pieces of batches that had to be split. */
+const TRANSACTIONS_IN_FLIGHT_MAX = 64;
+const SLASH = 0x2f;
+
+export class PrefixWriter {
+  written = 0;
+  /** Keys that have changed since the plan. */
+  readonly conflicts: Tally = new Tally();
+  readonly #client: KVStoreClient;
+
+  constructor(client: KVStoreClient) {
+    this.#client = client;
+  }
+
+  /** @param onProgress is called while no transaction is in flight, and may throw to stop */
+  async apply(batches: AsyncIterable<Batch>, onProgress: () => Promise<void>): Promise<void> {
+    const queue: Batch[] = [];
+    const drain = async (): Promise<void> => {
+      while (queue.length > 0) {
+        await onProgress();
+        const sent = queue.splice(0, TRANSACTIONS_IN_FLIGHT_MAX).map((batch) => this.#send(batch));
+        await Promise.allSettled(sent);
+        queue.push(...(await Promise.all(sent)).flat());
+      }
+    };
+    for await (const batch of batches) {
+      queue.push(batch);
+      if (queue.length >= BATCHES_IN_MEMORY_MAX) await drain();
+    }
+    await drain();
+  }
+
+  /** @returns smaller batches to send instead, if this one had no effect */
+  async #send(batch: Batch): Promise<readonly Batch[]> {
+    try {
+      const { succeeded } = await this.#client.txn(toTransaction(batch));
+      if (succeeded) this.written += batch.length;
+      else if (batch.length > 1) return halve(batch);
+      else for (const { key } of batch) this.conflicts.add(key);
+      return [];
+    } catch (error) {
+      if (!(error instanceof KVClientError) || batch.length === 1) throw error;
+      if (error.code === "CROSS_PARTITION") return splitByDirectory(batch);
+      if (error.code === "BATCH_TOO_LARGE" || error.code === "BODY_TOO_LARGE") return halve(batch);
+      throw error;
+    }
+  }
+}
+
+function toTransaction(batch: Batch): Transaction {
+  return {
+    if: batch.map(({ key, modRevision }) => ({ key, modRevision })),
+    do: batch.map(({ key, value }) =>
+      value === null ? { type: "delete", key } : { type: "put", key, value },
+    ),
+  };
+}
+
+function halve(batch: Batch): readonly Batch[] {
+  const middle = Math.ceil(batch.length / 2);
+  return [batch.slice(0, middle), batch.slice(middle)];
+}
+
+/**
+ * Splits at the first path segment in which the keys differ. Partitions are directories, so this
+ * finds them without the shard map, which only administrators can read and which may change.
+ */
+function splitByDirectory(batch: Batch): readonly Batch[] {
+  const [first, last] = [batch[0]?.key ?? [], batch.at(-1)?.key ?? []];
+  let shared = 0;
+  while (shared < first.length && first[shared] === last[shared]) shared += 1;
+  const groups = new Map<string, Batch>();
+  for (const write of batch) {
+    const end = write.key.indexOf(SLASH, shared) + 1 || write.key.length;
+    const name = write.key.subarray(shared, end).join();
+    groups.set(name, [...(groups.get(name) ?? []), write]);
+  }
+  return [...groups.values()];
+}

@@ -1,0 +1,89 @@
+/**
+ * `kv promote`. A standby has no nodes to ask, so this hands a restore plan to `make run` through
+ * its data directory (local/src/archive-restore.ts). Any other cluster is asked through the API.
+ */
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pause } from "@kvcluster/client/internal";
+import type { RestorePlan } from "@kvcluster/protocol";
+import { UsageError } from "../exit-codes.ts";
+import type { Session } from "../session.ts";
+import { dataDir } from "../settings.ts";
+import { formatDuration, formatTime, StageProgress, waitingFor } from "./display.ts";
+import { localKeys, localRecord } from "./source.ts";
+import { runTool, withSignal } from "./tool.ts";
+
+const POLL_MS = 100;
+
+interface PromoteFlags {
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+export async function promote(
+  session: Session,
+  _words: readonly string[],
+  flags: PromoteFlags,
+): Promise<void> {
+  const { standby } = localRecord(session);
+  if (!standby) return await undoDemotion(session, flags);
+  const directory = dataDir(session.streams.env);
+  // Planning fences the primary, which must not happen unless something takes over.
+  assertRunning(directory);
+  const file = join(directory, "promotion.json");
+  if (!existsSync(file)) {
+    if (flags.force === true && flags.yes !== true)
+      await session.confirm("Promote the standby, and lose the writes that aren't archived?");
+    const plan = await runTool(session, ["plan", standby.url], {
+      ...localKeys(session),
+      timeline: standby.timeline || undefined,
+      promote: flags.force === true ? "forced" : "planned",
+    });
+    writeFileSync(`${file}.partial`, JSON.stringify(plan), { mode: 0o600, flush: true });
+    renameSync(`${file}.partial`, file);
+  }
+  const plan: RestorePlan = JSON.parse(readFileSync(file, "utf8"));
+  const display = new StageProgress(session);
+  await withSignal(session, async (signal) => {
+    while (localRecord(session).standby) {
+      if (signal.aborted) throw new Error("stopped waiting. The promotion continues");
+      assertRunning(directory);
+      await display.show(waitingFor("the standby's nodes"));
+      await pause(POLL_MS, signal);
+    }
+  }).finally(() => display.clear());
+  await session.print(plan, describePromotion(plan));
+}
+
+function assertRunning(directory: string): void {
+  try {
+    process.kill(Number(/\d+/.exec(readFileSync(join(directory, "LOCK.owner"), "utf8"))?.[0]), 0);
+  } catch (cause) {
+    throw new Error(`the standby in ${directory} isn't running: start it with make run`, { cause });
+  }
+}
+
+function describePromotion({ latest, promotion }: RestorePlan): string {
+  const done = `promoted the standby at revision ${latest.revision}`;
+  if (!promotion?.lostMsMax) return `${done}. No write was lost`;
+  const { lostMsMax, fenceError } = promotion;
+  const fence =
+    fenceError === ""
+      ? "it accepts writes until it finds the marker in the archive"
+      : `the marker that demotes it couldn't be written (${fenceError})`;
+  return (
+    `${done}\nWrites after ${formatTime(latest.timeMs)} are lost: at most ` +
+    `${formatDuration(lostMsMax)} before the promotion.\nStop the old primary: ${fence}.`
+  );
+}
+
+export async function undoDemotion(session: Session, flags: PromoteFlags): Promise<void> {
+  if (flags.force === true)
+    throw new UsageError("--force is for a standby: set KV_DATA to its data directory");
+  if (flags.yes !== true) {
+    const warning = "If a standby has taken over, the two will diverge.";
+    await session.confirm(`Accept writes to ${session.clusterName} again? ${warning}`);
+  }
+  const status = await session.withClient(({ admin }) => admin.promoteCluster());
+  await session.print(status, "the store accepts writes");
+}

@@ -1,0 +1,81 @@
+/** Finds the archive and its keys: in arguments, then the environment, then the local cluster. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { LOCAL_CONTEXT } from "../contexts.ts";
+import { UsageError } from "../exit-codes.ts";
+import type { Session } from "../session.ts";
+import { assertNamed, currentContext, dataDir, parseDuration } from "../settings.ts";
+
+export interface SourceFlags {
+  readonly timeline?: string;
+  readonly keyRing?: string;
+  readonly recoveryKey?: string;
+  readonly keyService?: string;
+  readonly scratch?: string;
+  readonly to?: string;
+}
+
+/** A part of `cluster.json`, which `make run` writes (local/src/cluster-directory.ts). */
+export interface LocalRecord {
+  readonly clusterId?: string | null;
+  readonly archive?: { readonly url: string } | null;
+  readonly recoveryKeyFile?: string | null;
+  readonly standby?: { readonly url: string; readonly timeline: string } | null;
+}
+
+/** Empty if there is no local cluster, or if the command is meant for another one. */
+export function localRecord({ flags, streams: { env } }: Session): LocalRecord {
+  const isChosen = env["KV_DATA"] !== undefined && (flags.context ?? flags.endpoints) === undefined;
+  const file = join(dataDir(env), "cluster.json");
+  const isLocal = isChosen || currentContext(flags, env) === LOCAL_CONTEXT;
+  return isLocal && existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
+}
+
+/** @throws UsageError if there is none */
+export function archiveUrl(session: Session, [given]: readonly string[]): string {
+  const { standby, archive } = localRecord(session);
+  const url = given ?? session.streams.env["KV_ARCHIVE"] ?? (standby ?? archive)?.url;
+  if (url !== undefined && /^(file|s3):\/\//.test(url)) return url;
+  throw new UsageError(
+    "pass the archive's URL or set KV_ARCHIVE: file:///DIRECTORY or s3://BUCKET/PREFIX",
+  );
+}
+
+/** Flags of the backup tool, by their names without dashes. */
+export type ToolFlags = Readonly<Record<string, string | boolean | undefined>>;
+
+/** The flags that select a moment of the archive and decrypt it. */
+export function readerFlags(session: Session, flags: SourceFlags): ToolFlags {
+  const { env } = session.streams;
+  const keys = {
+    "key-ring": flags.keyRing ?? env["KV_KEY_RING_FILE"],
+    "recovery-key": flags.recoveryKey ?? env["KV_RECOVERY_KEY_FILE"],
+    "key-service": flags.keyService,
+  };
+  // Local keys are never added to given ones: a test of a recovery key must use only that key.
+  const isGiven = Object.values(keys).some((key) => key !== undefined);
+  const { timeline, scratch } = flags;
+  return {
+    ...(isGiven ? keys : localKeys(session)),
+    timeline,
+    scratch,
+    to: parsePoint(flags.to, "--to"),
+  };
+}
+
+export function localKeys(session: Session): ToolFlags {
+  const { clusterId, recoveryKeyFile } = localRecord(session);
+  if (clusterId === undefined) return {};
+  const secrets = join(dataDir(session.streams.env), "secrets");
+  return {
+    "key-ring": join(secrets, "key-ring.json"),
+    "optional-recovery-key": recoveryKeyFile ?? join(secrets, "recovery-key.txt"),
+  };
+}
+
+/** Turns an age such as `15m` into a time. The tool checks the other forms. */
+export function parsePoint(text: string | undefined, name: string): string | undefined {
+  assertNamed(name, text);
+  if (text === undefined || !/^\d+[smhd]$/.test(text)) return text;
+  return new Date(Math.max(0, Date.now() - parseDuration(text, name) * 1_000)).toISOString();
+}

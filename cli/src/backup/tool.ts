@@ -1,0 +1,110 @@
+/** Runs the node's backup tool, which reads the archive, and shows its progress. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { withStops } from "../commands/lock.ts";
+import { exitCodes, ToolError, UsageError } from "../exit-codes.ts";
+import { toolCommand } from "../installed.ts";
+import type { Session } from "../session.ts";
+import { assertNamed, parseMs } from "../settings.ts";
+import { linesOf } from "../streams.ts";
+import { StageProgress } from "./display.ts";
+import type { ToolFlags } from "./source.ts";
+
+const ERROR_CHARS_MAX = 16_384;
+
+export interface ToolCall {
+  /** The command and its argument. */
+  readonly words: readonly string[];
+  readonly flags: ToolFlags;
+}
+
+/** Runs a task with a signal that fires at Ctrl-C, and after `--timeout`. */
+export function withSignal<T>(
+  session: Session,
+  task: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { timeout } = session.flags;
+  const signals = [
+    session.streams.shell?.stopped,
+    timeout === undefined ? undefined : AbortSignal.timeout(parseMs(timeout, "--timeout")),
+  ].filter((signal) => signal !== undefined);
+  return withStops(({ isAsked }) => task(AbortSignal.any([isAsked.signal, ...signals])));
+}
+
+/** @returns the document that the tool prints */
+export function runTool<T>(
+  session: Session,
+  words: readonly string[],
+  flags: ToolFlags = {},
+): Promise<T> {
+  return withSignal(session, async (signal) => {
+    let text = "";
+    for await (const line of toolOutput(session, { words, flags }, signal)) text += line;
+    return JSON.parse(text);
+  });
+}
+
+/** Yields the lines that the tool prints. It ends without an error only if the tool succeeds. */
+export async function* toolOutput(
+  session: Session,
+  { words, flags }: ToolCall,
+  signal: AbortSignal,
+): AsyncGenerator<string, void, void> {
+  const { scratch: parent = tmpdir(), ...others } = flags;
+  assertNamed("--scratch", String(parent));
+  const args = [...toolCommand("backup-tool"), ...words, ...toArguments(others), "--progress"];
+  // The directory is ours, so that it's also removed after the tool was killed.
+  const scratch =
+    "scratch" in flags ? await mkdtemp(join(String(parent), "kv-backup-")) : undefined;
+  const child = spawn(process.execPath, [...args, ...toArguments({ scratch })], {
+    env: session.streams.env,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const stop = (): boolean => child.kill();
+  signal.addEventListener("abort", stop);
+  const ended = Promise.allSettled([readErrors(session, child.stderr), once(child, "close")]);
+  try {
+    signal.throwIfAborted();
+    yield* linesOf(child.stdout);
+    const [errors] = await ended;
+    signal.throwIfAborted();
+    if (errors.status === "rejected") throw errors.reason;
+    if (child.exitCode === exitCodes.ok) return;
+    if (child.exitCode === exitCodes.usage) throw new UsageError(errors.value);
+    throw new ToolError(
+      errors.value || `the backup tool ended with ${child.signalCode ?? child.exitCode}`,
+    );
+  } finally {
+    signal.removeEventListener("abort", stop);
+    child.kill("SIGKILL");
+    await ended;
+    if (scratch !== undefined) await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+function toArguments(flags: ToolFlags): readonly string[] {
+  return Object.entries(flags).flatMap(([name, value]) => {
+    if (typeof value !== "string") return value === true ? [`--${name}`] : [];
+    assertNamed(`--${name}`, value);
+    return [`--${name}=${value}`];
+  });
+}
+
+/** Shows the lines that report progress, and returns the others. */
+async function readErrors(session: Session, stderr: Readable): Promise<string> {
+  const progress = new StageProgress(session);
+  let text = "";
+  for await (const line of linesOf(stderr)) {
+    if (/^\{.*"stage":.*\}$/.test(line)) await progress.show(JSON.parse(line));
+    else if (line.startsWith("warning: ")) {
+      await progress.clear();
+      await session.note(session.wantsDocuments ? JSON.stringify({ warning: line }) : line);
+    } else text = `${text}\n${line}`.slice(-ERROR_CHARS_MAX);
+  }
+  await progress.clear();
+  return text.trim();
+}

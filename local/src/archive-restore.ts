@@ -1,0 +1,185 @@
+/**
+ * Builds a new local cluster from an archive, all or nothing, as recovery.ts does from a survivor.
+ * A standby is such a restore that follows the archive until `kv promote` writes the plan file.
+ */
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import type { RestorePlan } from "@kvcluster/protocol";
+import { archiveUrlOf, checkArchive, recordArchive, recoveryKeyOf } from "./archiving.ts";
+import { runBackupTool } from "./backup-tool.ts";
+import type { ClusterDirectory } from "./cluster-directory.ts";
+import { poll } from "./formation.ts";
+import { LaunchError, messageOf } from "./launch-error.ts";
+import { describeNode, SHARDS_MAX, shardDirectory } from "./launch-settings.ts";
+import { writeNodeConfig } from "./node-config.ts";
+import { commit, type RecoveryParts, UNFINISHED } from "./recovery.ts";
+
+const PLAN_FILE = "promotion.json";
+const POLL_MS = 250;
+
+interface Source extends RecoveryParts {
+  readonly url: string;
+  readonly timeline: string | null;
+}
+
+/**
+ * Sets up archiving. A new cluster is first restored from RESTORE, FOLLOW, or a non-empty ARCHIVE.
+ * @returns whether it has restored one
+ */
+export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
+  const { settings, directory, print } = parts;
+  const { clusterId, standby } = directory.record;
+  const named = settings.restoreUrl ?? settings.followUrl;
+  if (clusterId !== null && named !== null && standby?.url !== settings.followUrl) {
+    throw hasCluster(directory, settings.restoreUrl === null ? "FOLLOW" : "RESTORE");
+  }
+  await checkArchive(parts);
+  const url = named ?? standby?.url ?? archiveUrlOf(parts);
+  if (url === null || clusterId !== null || settings.restoreFile !== null || settings.recovers) {
+    await recordArchive(parts);
+    return false;
+  }
+  const follows = settings.restoreUrl === null && (settings.followUrl ?? standby) !== null;
+  const resumed = follows && standby?.url === url ? standby : null;
+  const source = { ...parts, url, timeline: settings.timeline ?? (resumed?.timeline || null) };
+  const plan = await makePlan(source, named === null && !follows);
+  await recordArchive(parts);
+  if (plan === null) return false;
+  if (resumed === null || resumed.timeline !== (source.timeline ?? "")) endStandby(directory);
+  if (follows) await follow(source, plan);
+  else {
+    print(`Restoring timeline ${plan.timeline} from ${url}`);
+    await finish(source, plan, []);
+  }
+  return true;
+}
+
+export function hasCluster({ path }: ClusterDirectory, variable: string): LaunchError {
+  return new LaunchError(
+    `${path} has a cluster already; ${variable} makes a new one.\n` +
+      `Set KV_DATA to another directory, or unset ${variable}.`,
+  );
+}
+
+/** `kv promote` waits for this. */
+export function endStandby(directory: ClusterDirectory): void {
+  if (directory.record.standby !== null) directory.update({ standby: null });
+  rmSync(join(directory.path, PLAN_FILE), { force: true });
+}
+
+/** @returns null if the archive is empty, and may be */
+async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePlan | null> {
+  const { url, timeline, settings, directory } = source;
+  const words = [
+    ...["plan", url, `--to=${settings.restoreTo ?? "latest"}`],
+    `--key-ring=${directory.secrets.keyRing}`,
+    `--optional-recovery-key=${recoveryKeyOf(source)}`,
+    ...(timeline === null ? [] : [`--timeline=${timeline}`]),
+    ...(mayBeEmpty && timeline === null ? ["--allow-empty"] : []),
+  ];
+  const output = await runBackupTool(source, words).catch((cause: unknown) => {
+    const message = messageOf(cause);
+    const lines = [
+      `the archive can't be restored: ${message}`,
+      /^\w*KEY/.test(message) && "Set RECOVERY_KEY to the file with the archive's recovery key.",
+      /^\w*TIMELINE/.test(message) && "Choose a timeline with RESTORE_TIMELINE.",
+      mayBeEmpty && "A new cluster never starts blank over an archive. For that, use an empty one.",
+    ];
+    throw new LaunchError(lines.filter((line) => line !== false).join("\n"), { cause });
+  });
+  const plan = JSON.parse(output);
+  return plan.isEmpty === true ? null : plan;
+}
+
+function shardsOf({ shards }: RestorePlan): readonly number[] {
+  if (shards <= SHARDS_MAX) return Array.from({ length: shards }, (_, shard) => shard);
+  throw new LaunchError(`the archive has ${shards} shards, but the limit here is ${SHARDS_MAX}`);
+}
+
+/** Builds the first node of a shard. @returns what the tool prints */
+function buildShard(source: Source, shard: number, flags: readonly string[]): Promise<string> {
+  const { settings, directory, url } = source;
+  // All possible shards, because a standby can't know how many there will be.
+  const members = Array.from({ length: SHARDS_MAX }, (_, at) => describeNode(settings, 1, at));
+  const node = describeNode(settings, 1, shard);
+  const target = shardDirectory(join(directory.path, UNFINISHED), shard);
+  mkdirSync(target, { recursive: true, mode: 0o700 });
+  writeNodeConfig(node, directory.secrets);
+  const words = [
+    ...["restore", url, ...flags, `--optional-recovery-key=${recoveryKeyOf(source)}`],
+    `--shards=${members.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",")}`,
+    ...["--config", node.configFile, `--dataDir=${join(target, basename(node.dataDir))}`],
+  ];
+  return runBackupTool(source, words, node);
+}
+
+/** @param built the tool's output for the shards that a standby has followed */
+async function finish(source: Source, plan: RestorePlan, built: readonly string[]): Promise<void> {
+  const { directory } = source;
+  const outputs: string[] = [];
+  for (const shard of shardsOf(plan)) {
+    outputs.push(
+      built[shard] ?? (await buildShard(source, shard, ["--plan", JSON.stringify(plan)])),
+    );
+  }
+  for (const shard of directory.shardNumbers().filter((number) => number >= plan.shards)) {
+    rmSync(shardDirectory(join(directory.path, UNFINISHED), shard), {
+      recursive: true,
+      force: true,
+    });
+    directory.deleteShard(shard);
+  }
+  directory.update({ shards: plan.shards });
+  const revision = Math.max(...outputs.map((output) => JSON.parse(output).restoredRevision));
+  commit(source, outputs, `Restored revision ${revision} with`);
+}
+
+async function follow(source: Source, first: RestorePlan): Promise<void> {
+  const { directory, url, timeline, print } = source;
+  const shards = shardsOf(first);
+  const planFile = join(directory.path, PLAN_FILE);
+  directory.update({ standby: { url, timeline: timeline ?? "" } });
+  print(`Following ${url} as a standby. It serves no requests.`);
+  print("To switch, run `npx kv demote` for the primary, and then:");
+  print(`  KV_DATA=${directory.path} npx kv promote    (with --force if the primary is lost)`);
+  const ended = new AbortController();
+  const parts = { ...source, signal: AbortSignal.any([source.signal, ended.signal]) };
+  const statusFiles = shards.map((shard) => join(directory.path, UNFINISHED, `status-${shard}`));
+  const flags = ["--follow", `--plan-file=${planFile}`];
+  if (timeline !== null) flags.push(`--timeline=${timeline}`);
+  const followers = statusFiles.map(async (file, shard) =>
+    buildShard(parts, shard, [...flags, `--status-file=${file}`]),
+  );
+  const reporting = reportStatus(parts, statusFiles);
+  let built: readonly string[];
+  try {
+    built = await Promise.all(followers);
+  } finally {
+    ended.abort();
+    await Promise.allSettled([...followers, reporting]);
+  }
+  for (const file of statusFiles) rmSync(file, { force: true });
+  const plan: RestorePlan = JSON.parse(readFileSync(planFile, "utf8"));
+  const seconds = Math.ceil((plan.promotion?.lostMsMax ?? 0) / 1_000);
+  print(
+    `Promoted. ${seconds === 0 ? "No write was" : `At most ${seconds} s of writes were`} lost.`,
+  );
+  await finish(source, plan, built);
+}
+
+/** Prints a line whenever the standby catches up or falls behind, until it's promoted. */
+async function reportStatus(
+  { directory, print, signal }: Source,
+  files: readonly string[],
+): Promise<void> {
+  let wasCaughtUp = false;
+  const check = (): Promise<true | null> => {
+    if (existsSync(join(directory.path, PLAN_FILE))) return Promise.resolve(true);
+    const isCaughtUp = files.every((file) => existsSync(file));
+    if (isCaughtUp !== wasCaughtUp)
+      print(`The standby ${isCaughtUp ? "has caught up with" : "is behind"} the archive`);
+    wasCaughtUp = isCaughtUp;
+    return Promise.resolve(null);
+  };
+  await poll(check, { everyMs: POLL_MS, withinMs: Number.POSITIVE_INFINITY, signal });
+}

@@ -1,0 +1,110 @@
+/**
+ * Turns continuous backups on and off. The directory's record keeps the choice, so that a start
+ * without ARCHIVE doesn't leave a gap.
+ */
+import { existsSync } from "node:fs";
+import type { KVStoreClient } from "@kvcluster/client";
+import { runBackupTool } from "./backup-tool.ts";
+import { poll } from "./formation.ts";
+import { LaunchError, messageOf } from "./launch-error.ts";
+import type { RecoveryParts } from "./recovery.ts";
+
+/** Two uploads at the default interval, and the time that idle shards need to advance. */
+const FLUSH_MS_MAX = 12_000;
+const STATUS_MS_MAX = 3_000;
+const POLL_MS = 100;
+
+/** Where this run archives to; null if it doesn't. */
+export function archiveUrlOf({ settings, directory }: RecoveryParts): string | null {
+  return settings.archive === "off"
+    ? null
+    : (settings.archive ?? directory.record.archive?.url ?? null);
+}
+
+/** The file may not exist. */
+export function recoveryKeyOf({ settings, directory }: RecoveryParts): string {
+  return (
+    settings.recoveryKeyFile ?? directory.record.recoveryKeyFile ?? directory.secrets.recoveryKey
+  );
+}
+
+/** Tries only a new URL: an outage of a known archive must not keep the store from starting. */
+export async function checkArchive(parts: RecoveryParts): Promise<void> {
+  const { recoveryKeyFile } = parts.settings;
+  if (recoveryKeyFile !== null && !existsSync(recoveryKeyFile)) {
+    throw new LaunchError(
+      "RECOVERY_KEY must name an existing file. `kv backup keygen` creates one.",
+    );
+  }
+  const url = archiveUrlOf(parts);
+  if (url === null || url === parts.directory.record.archive?.url) return;
+  await runBackupTool(parts, ["check", url]).catch((cause: unknown) => {
+    throw new LaunchError(`ARCHIVE can't be used: ${messageOf(cause)}`, { cause });
+  });
+}
+
+/** Records the archive and its recovery key, which is created if there is none. */
+export async function recordArchive(parts: RecoveryParts): Promise<void> {
+  const { settings, directory } = parts;
+  const url = archiveUrlOf(parts);
+  const known = settings.recoveryKeyFile === null ? directory.record.archive?.recipient : undefined;
+  const archive = url === null ? null : { url, recipient: known ?? (await findRecipient(parts)) };
+  const recoveryKeyFile = settings.recoveryKeyFile ?? directory.record.recoveryKeyFile;
+  directory.update({ archive, recoveryKeyFile });
+}
+
+async function findRecipient(parts: RecoveryParts): Promise<string> {
+  const file = recoveryKeyOf(parts);
+  const isNew = file === parts.directory.secrets.recoveryKey && !existsSync(file);
+  const output = await runBackupTool(parts, [isNew ? "keygen" : "recipient", file]);
+  if (isNew) {
+    parts.print(`Created the recovery key ${file}`);
+    parts.print("Keep a copy elsewhere: if this directory is lost, a restore needs that key.");
+  }
+  return JSON.parse(output).recipient;
+}
+
+/** Adds the recorded archive to the nodes' environment. */
+export function withArchive({ env, directory }: RecoveryParts): NodeJS.ProcessEnv {
+  const { KVCLUSTER_BACKUP_URL: _url, ...others } = env;
+  const { archive } = directory.record;
+  if (archive === null) return others;
+  const recipients = [
+    archive.recipient,
+    ...JSON.parse(env["KVCLUSTER_BACKUP_RECOVERY_KEYS"] || "[]"),
+  ];
+  return {
+    ...others,
+    KVCLUSTER_BACKUP_URL: archive.url,
+    KVCLUSTER_BACKUP_RECOVERY_KEYS: JSON.stringify(recipients),
+  };
+}
+
+/**
+ * Waits until the store's present revision is restorable. Nodes flush when they stop, but that
+ * doesn't finish a first full backup, or advance idle shards to the revision of the others.
+ * @returns a line for the user
+ */
+export async function awaitArchived(client: KVStoreClient): Promise<string> {
+  const incomplete = (why: string): string =>
+    `The archive may lack the last writes until the next start: ${why}`;
+  let revision: number | undefined;
+  const check = async (): Promise<string | null> => {
+    const { shards } = await client.admin.backupStatus({ timeoutMs: STATUS_MS_MAX });
+    revision ??= Math.max(...shards.map((shard) => shard.revision));
+    const archived = shards.map((shard) => (shard.isRestorable ? shard.archivedRevision : -1));
+    if (Math.min(...archived) >= revision)
+      return `The archive has all writes, up to revision ${revision}`;
+    const problem = shards
+      .flatMap(({ problems }) => problems)
+      .find(({ task }) => task !== "delete");
+    return problem === undefined ? null : incomplete(`${problem.code}: ${problem.message}`);
+  };
+  try {
+    const { signal } = new AbortController();
+    const outcome = await poll(check, { everyMs: POLL_MS, withinMs: FLUSH_MS_MAX, signal });
+    return outcome.type === "found" ? outcome.value : incomplete("the upload hasn't finished");
+  } catch (error) {
+    return incomplete(messageOf(error));
+  }
+}

@@ -1,0 +1,27 @@
+/** Shows that `make run`, the archiver, the backup tool and `kv backup` are wired together. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  connect,
+  contentsOf,
+  launch,
+  outputOf,
+  recoveryKeyOf,
+} from "../local/archived.test-kit.ts";
+import { makeDirectory } from "../local/launched.test-kit.ts";
+
+test("a delete is undone, and the archive and a recovery key restore a lost store", async () => {
+  const ARCHIVE = `file://${makeDirectory()}`;
+  const first = await launch({ ARCHIVE });
+  const client = await connect(first);
+  const { revision } = await client.set("users/anna", "admin");
+  await outputOf(first, "backup now");
+  await client.deleteRange({ prefix: "users/" });
+  await outputOf(first, `backup restore-prefix --prefix users/ --to ${revision} --yes`);
+  await client.set("written", "last");
+  assert.equal(await first.interrupt(), 0);
+
+  const second = await launch({ ARCHIVE, RECOVERY_KEY: recoveryKeyOf(first) });
+  assert.deepEqual(await contentsOf(await connect(second)), ["users/anna=admin", "written=last"]);
+  assert.equal(await second.interrupt(), 0);
+});
