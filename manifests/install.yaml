@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart e36338e04973b6da3b6f28e68e5f9db6
+# chart feba36420fbe330e54f10a4426bb5d0b
 ---
 apiVersion: v1
 kind: Namespace
@@ -330,8 +330,10 @@ spec:
               message: "only the operator sets spec.shardOf: set spec.sharding on the parent instead"
             - rule: "!self.metadata.name.endsWith('-peers')"
               message: "metadata.name must not end in -peers: the Service NAME-peers of another KVCluster would have the same name"
-            - rule: "!has(self.status) || !has(self.status.clusterId) || self.spec.bootstrap == oldSelf.spec.bootstrap"
+            - rule: "!has(self.status) || !has(self.status.clusterId) || self.spec.bootstrap == oldSelf.spec.bootstrap || (!has(self.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive) && !(has(self.status.sharding) && has(self.status.sharding.unrestored)))"
               message: "spec.bootstrap is used only when the store is created: put the former value back (to restore a backup, create a new KVCluster)"
+            - rule: "!has(self.status) || !has(self.status.restore) || has(self.status.clusterId) || self.status.restore.mode != 'Follow' || (has(self.spec.bootstrap.restore) && has(self.spec.bootstrap.restore.archive) && self.spec.bootstrap.restore.archive.follow)"
+              message: "this standby would become a second primary: keep follow, and set spec.bootstrap.restore.archive.promote"
           properties:
             apiVersion:
               type: string
@@ -470,14 +472,14 @@ spec:
                     - number
                 bootstrap:
                   type: object
-                  description: Used only when the store is created. Immutable afterwards.
+                  description: Used only when the store is created. Immutable afterwards, except that a finished restore from an archive can be removed.
                   properties:
                     restore:
                       type: object
-                      description: A backup that the store begins with. Needs the key ring of the cluster that the backup came from, and no volume claims of an earlier cluster.
+                      description: A backup that the store begins with. A file needs the key ring of the cluster that it came from, and no volume claims of an earlier cluster.
                       x-kubernetes-validations:
-                        - rule: has(self.persistentVolumeClaim) != has(self.http)
-                          message: give exactly one of persistentVolumeClaim and http
+                        - rule: "[has(self.persistentVolumeClaim), has(self.http), has(self.archive)].exists_one(isSet, isSet)"
+                          message: give exactly one of persistentVolumeClaim, http and archive
                       properties:
                         persistentVolumeClaim:
                           type: object
@@ -542,6 +544,131 @@ spec:
                                 - secretKeyRef
                           required:
                             - url
+                        archive:
+                          type: object
+                          description: A continuous backup. Without a location, it is that of `spec.backup`.
+                          x-kubernetes-validations:
+                            - rule: "!has(self.s3) || !has(self.persistentVolumeClaim)"
+                              message: give at most one of s3 and persistentVolumeClaim
+                            - rule: "[has(self.toTime), has(self.toRevision), self.follow, self.ifEmpty == 'StartBlank'].filter(isSet, isSet).size() <= 1"
+                              message: "give at most one of toTime, toRevision, follow and ifEmpty: StartBlank"
+                            - rule: "!has(self.promote) || self.follow"
+                              message: "promote needs follow: true"
+                          properties:
+                            s3:
+                              type: object
+                              description: An archive in an S3 bucket.
+                              properties:
+                                url:
+                                  type: string
+                                  description: Bucket and prefix. Each store needs a prefix of its own.
+                                  minLength: 1
+                                  maxLength: 512
+                                  x-kubernetes-validations:
+                                    - rule: self.matches('^s3://[a-z0-9][-a-z0-9_.]*(/[A-Za-z0-9_][-A-Za-z0-9_.=]*)*/?$')
+                                      message: must be a bucket and a prefix, such as s3://backups/shop
+                                endpoint:
+                                  type: string
+                                  description: "Address of the server. Left out: AWS."
+                                  minLength: 1
+                                  maxLength: 512
+                                  x-kubernetes-validations:
+                                    - rule: isURL(self) && self.matches('^https?://[^/?#@]+(/[^?#]*)?$')
+                                      message: must be an http or https address without a user name
+                                region:
+                                  type: string
+                                  description: Region of the bucket.
+                                  minLength: 1
+                                  maxLength: 64
+                                pathStyle:
+                                  type: boolean
+                                  description: Put the bucket into the path, as most self-hosted servers require.
+                                  default: false
+                                credentialsSecret:
+                                  type: string
+                                  description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally `AWS_SESSION_TOKEN`. Left out: the pod's identity, such as IRSA."
+                                  minLength: 1
+                                  maxLength: 253
+                                  x-kubernetes-validations:
+                                    - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                                      message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                                caConfigMap:
+                                  type: string
+                                  description: ConfigMap with the server's CA in its key `ca.crt`.
+                                  minLength: 1
+                                  maxLength: 253
+                                  x-kubernetes-validations:
+                                    - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                                      message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                              required:
+                                - url
+                            persistentVolumeClaim:
+                              type: object
+                              description: An archive on a PersistentVolumeClaim.
+                              properties:
+                                claimName:
+                                  type: string
+                                  description: Name of the claim. More than one node needs `ReadWriteMany`.
+                                  minLength: 1
+                                  maxLength: 253
+                                  x-kubernetes-validations:
+                                    - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                                      message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                                path:
+                                  type: string
+                                  description: Directory within the volume. Each store needs its own.
+                                  minLength: 1
+                                  maxLength: 512
+                                  x-kubernetes-validations:
+                                    - rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.=]*(/[A-Za-z0-9_][-A-Za-z0-9_.=]*)*$')
+                                      message: must be a directory within the volume, such as archives/shop
+                              required:
+                                - claimName
+                                - path
+                            timeline:
+                              type: string
+                              description: Cluster ID of the store to restore. Needed if the history has branched.
+                              minLength: 1
+                              maxLength: 64
+                            toTime:
+                              type: string
+                              description: "Restore the state at this time. Left out: the latest state."
+                              minLength: 1
+                              maxLength: 64
+                              x-kubernetes-validations:
+                                - rule: self.matches('^[0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})$')
+                                  message: must be a time with an offset, such as 2026-05-04T13:59:00Z
+                            toRevision:
+                              type: integer
+                              description: Restore the state after this revision.
+                              minimum: 0
+                              maximum: 9007199254740991
+                              format: int64
+                            ifEmpty:
+                              description: "`StartBlank` has no effect if `spec.backup` names another archive."
+                              default: Fail
+                              type: string
+                              enum:
+                                - Fail
+                                - StartBlank
+                            recoveryKeySecret:
+                              type: string
+                              description: "Secret with a private recovery key in its key `recovery-key`. Left out: `NAME-recovery-key`, if it exists."
+                              minLength: 1
+                              maxLength: 253
+                              x-kubernetes-validations:
+                                - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                                  message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                            follow:
+                              type: boolean
+                              description: "Be a standby: keep applying the archive, and start no nodes."
+                              default: false
+                            promote:
+                              description: Starts a standby's nodes. `Planned` waits until the primary is demoted, and loses nothing. `Forced` loses the writes that aren't archived.
+                              type: string
+                              enum:
+                                - Planned
+                                - Forced
                         timeoutSeconds:
                           type: integer
                           description: Time limit for the restore, including the download. Seconds.
@@ -550,6 +677,184 @@ spec:
                           default: 21600
                           format: int32
                   default: {}
+                backup:
+                  type: object
+                  description: Continuous backups. A new KVCluster without volumes restores this archive unless it is empty. A change rolls the pods, except for `test`.
+                  x-kubernetes-validations:
+                    - rule: has(self.s3) != has(self.persistentVolumeClaim)
+                      message: give exactly one of s3 and persistentVolumeClaim
+                  properties:
+                    s3:
+                      type: object
+                      description: An archive in an S3 bucket.
+                      properties:
+                        url:
+                          type: string
+                          description: Bucket and prefix. Each store needs a prefix of its own.
+                          minLength: 1
+                          maxLength: 512
+                          x-kubernetes-validations:
+                            - rule: self.matches('^s3://[a-z0-9][-a-z0-9_.]*(/[A-Za-z0-9_][-A-Za-z0-9_.=]*)*/?$')
+                              message: must be a bucket and a prefix, such as s3://backups/shop
+                        endpoint:
+                          type: string
+                          description: "Address of the server. Left out: AWS."
+                          minLength: 1
+                          maxLength: 512
+                          x-kubernetes-validations:
+                            - rule: isURL(self) && self.matches('^https?://[^/?#@]+(/[^?#]*)?$')
+                              message: must be an http or https address without a user name
+                        region:
+                          type: string
+                          description: Region of the bucket.
+                          minLength: 1
+                          maxLength: 64
+                        pathStyle:
+                          type: boolean
+                          description: Put the bucket into the path, as most self-hosted servers require.
+                          default: false
+                        credentialsSecret:
+                          type: string
+                          description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally `AWS_SESSION_TOKEN`. Left out: the pod's identity, such as IRSA."
+                          minLength: 1
+                          maxLength: 253
+                          x-kubernetes-validations:
+                            - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                              message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                        caConfigMap:
+                          type: string
+                          description: ConfigMap with the server's CA in its key `ca.crt`.
+                          minLength: 1
+                          maxLength: 253
+                          x-kubernetes-validations:
+                            - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                              message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                      required:
+                        - url
+                    persistentVolumeClaim:
+                      type: object
+                      description: An archive on a PersistentVolumeClaim.
+                      properties:
+                        claimName:
+                          type: string
+                          description: Name of the claim. More than one node needs `ReadWriteMany`.
+                          minLength: 1
+                          maxLength: 253
+                          x-kubernetes-validations:
+                            - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
+                              message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                        path:
+                          type: string
+                          description: Directory within the volume. Each store needs its own.
+                          minLength: 1
+                          maxLength: 512
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.=]*(/[A-Za-z0-9_][-A-Za-z0-9_.=]*)*$')
+                              message: must be a directory within the volume, such as archives/shop
+                      required:
+                        - claimName
+                        - path
+                    interval:
+                      type: string
+                      description: How often new writes are uploaded. A disaster loses about that much.
+                      minLength: 1
+                      maxLength: 8
+                      default: 5s
+                      x-kubernetes-validations:
+                        - rule: self.matches('^([1-9][0-9]?s|[12][0-9][0-9]s|300s|[1-5]m)$')
+                          message: must be seconds or minutes from 1s to 5m
+                    full:
+                      type: object
+                      description: Full backups.
+                      properties:
+                        schedule:
+                          type: string
+                          description: Cron expression with five fields.
+                          minLength: 1
+                          maxLength: 128
+                          default: 0 3 * * *
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[-0-9*,/]+( [-0-9*,/]+){2}( [-0-9A-Za-z*,/]+){2}$')
+                              message: "must be five cron fields, without seconds: minute, hour, day, month and weekday"
+                        timeZone:
+                          type: string
+                          description: Time zone of the schedule.
+                          minLength: 1
+                          maxLength: 64
+                          default: Etc/UTC
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[A-Z][-+A-Za-z0-9_/]*$')
+                              message: must be the name of a time zone, such as Europe/Berlin
+                      default:
+                        schedule: 0 3 * * *
+                        timeZone: Etc/UTC
+                    retention:
+                      type: object
+                      description: What the archive keeps.
+                      properties:
+                        period:
+                          type: string
+                          description: How far back a restore can go.
+                          minLength: 1
+                          maxLength: 16
+                          default: 336h
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[1-9][0-9]{0,4}h$') && duration(self) >= duration('1h') && duration(self) <= duration('87600h')
+                              message: must be a number of hours such as 2160h, from 1h to 87600h
+                        fullBackupsMin:
+                          type: integer
+                          description: Full backups that are kept regardless of their age.
+                          minimum: 1
+                          maximum: 1000
+                          default: 3
+                          format: int32
+                      default:
+                        period: 336h
+                        fullBackupsMin: 3
+                    test:
+                      type: object
+                      description: A CronJob that restores the archive to a temporary volume and checks it.
+                      properties:
+                        enabled:
+                          type: boolean
+                          description: Whether the operator creates it.
+                          default: true
+                        schedule:
+                          type: string
+                          description: Cron expression with five fields.
+                          minLength: 1
+                          maxLength: 128
+                          default: 0 5 * * 0
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[-0-9*,/]+( [-0-9*,/]+){2}( [-0-9A-Za-z*,/]+){2}$')
+                              message: "must be five cron fields, without seconds: minute, hour, day, month and weekday"
+                        timeZone:
+                          type: string
+                          description: Time zone of the schedule.
+                          minLength: 1
+                          maxLength: 64
+                          default: Etc/UTC
+                          x-kubernetes-validations:
+                            - rule: self.matches('^[A-Z][-+A-Za-z0-9_/]*$')
+                              message: must be the name of a time zone, such as Europe/Berlin
+                      default:
+                        enabled: true
+                        schedule: 0 5 * * 0
+                        timeZone: Etc/UTC
+                    recoveryKeys:
+                      type: array
+                      description: Public keys whose private keys can restore the archive without the key ring. Keep the private keys outside of this Kubernetes cluster.
+                      maxItems: 8
+                      default: []
+                      x-kubernetes-list-type: set
+                      items:
+                        type: string
+                        description: An age X25519 recipient.
+                        minLength: 1
+                        maxLength: 62
+                        x-kubernetes-validations:
+                          - rule: self.matches('^age1[02-9ac-hj-np-z]{58}$')
+                            message: must be a public key that begins with age1, as `kv backup keygen` prints it
                 storage:
                   type: object
                   description: The nodes' volumes.
@@ -1447,7 +1752,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                     egress:
                       type: array
-                      description: "Left out: the policy doesn't restrict what nodes connect to. A list, also an empty one: nodes reach each other, DNS, and what the list allows. Set it where another policy denies egress."
+                      description: "Left out: the policy doesn't restrict what nodes connect to. A list, also an empty one: nodes reach each other, DNS, and what the list allows. Set it where another policy denies egress. It has to allow the bucket of `spec.backup`."
                       maxItems: 64
                       x-kubernetes-list-type: atomic
                       items:
@@ -1799,8 +2104,8 @@ spec:
                         description: A `Volume`.
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
-                          - rule: "!(self.name in ['data', 'config', 'access', 'auth', 'keyring', 'peer', 'issuers', 'backup', 'node-tls', 'peer-tls', 'peer-keys']) && !self.name.matches('^data[0-9]+$')"
-                            message: "choose another name: data, config, access, auth, keyring, peer, issuers, backup, node-tls, peer-tls, peer-keys, and data with a number are volumes of the operator"
+                          - rule: "!(self.name in ['data', 'config', 'access', 'auth', 'keyring', 'peer', 'issuers', 'backup', 'node-tls', 'peer-tls', 'peer-keys', 'archive', 'recovery-key', 'restore-plan']) && !self.name.matches('^data[0-9]+$')"
+                            message: "choose another name: data, config, access, auth, keyring, peer, issuers, backup, node-tls, peer-tls, peer-keys, archive, recovery-key, restore-plan, and data with a number are volumes of the operator"
                         properties:
                           name:
                             type: string
@@ -1969,7 +2274,7 @@ spec:
                   maxLength: 253
                 conditions:
                   type: array
-                  description: Available, Progressing, Degraded, Ready and Stalled.
+                  description: Available, Progressing, Degraded, Ready and Stalled. With `spec.backup`, also Archiving and Restorable.
                   maxItems: 16
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
@@ -1978,7 +2283,7 @@ spec:
                     type: object
                     properties:
                       type:
-                        description: Available, Progressing, Degraded, Ready or Stalled.
+                        description: Available, Progressing, Degraded, Ready, Stalled, Archiving or Restorable.
                         type: string
                         enum:
                           - Available
@@ -1986,6 +2291,8 @@ spec:
                           - Degraded
                           - Ready
                           - Stalled
+                          - Archiving
+                          - Restorable
                       status:
                         description: Status of the condition.
                         type: string
@@ -2197,6 +2504,138 @@ spec:
                     - ready
                     - mapVersion
                     - shards
+                backup:
+                  type: object
+                  description: The archive of `spec.backup`, as the store last reported it.
+                  properties:
+                    timeline:
+                      type: string
+                      description: Identifies this store in the archive.
+                      minLength: 0
+                      maxLength: 256
+                    periods:
+                      type: array
+                      description: The last periods that can be restored, oldest first. The end of the current one is updated every five minutes.
+                      maxItems: 10
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        properties:
+                          from:
+                            type: string
+                            description: Earliest time.
+                            format: date-time
+                            maxLength: 64
+                          to:
+                            type: string
+                            description: Latest time.
+                            format: date-time
+                            maxLength: 64
+                          fromRevision:
+                            type: integer
+                            description: Earliest revision.
+                            minimum: 0
+                            maximum: 9007199254740991
+                            format: int64
+                          toRevision:
+                            type: integer
+                            description: Latest revision.
+                            minimum: 0
+                            maximum: 9007199254740991
+                            format: int64
+                        required:
+                          - from
+                          - to
+                          - fromRevision
+                          - toRevision
+                    lastFullBackup:
+                      type: string
+                      description: Every shard has a full backup from this time or later.
+                      format: date-time
+                      maxLength: 64
+                    lastTest:
+                      type: object
+                      description: The last restore test.
+                      properties:
+                        time:
+                          type: string
+                          description: When it ended.
+                          format: date-time
+                          maxLength: 64
+                        durationSeconds:
+                          type: integer
+                          description: How long it took.
+                          minimum: 0
+                          maximum: 9007199254740991
+                          format: int64
+                        error:
+                          type: string
+                          description: "Code of its error. Unset: it passed."
+                          minLength: 0
+                          maxLength: 256
+                      required:
+                        - time
+                        - durationSeconds
+                    keysNeeded:
+                      type: array
+                      description: Encryption keys that the archive needs. The operator doesn't delete them.
+                      maxItems: 256
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        description: ID of the key.
+                        minLength: 0
+                        maxLength: 256
+                  required:
+                    - timeline
+                    - periods
+                    - keysNeeded
+                restore:
+                  type: object
+                  description: What the operator found in the archive when it created the store.
+                  properties:
+                    mode:
+                      description: "`Blank`: the archive was empty. `Follow`: this is a standby."
+                      type: string
+                      enum:
+                        - Blank
+                        - Follow
+                        - Restore
+                    request:
+                      type: string
+                      description: Hash of the fields of the spec that the plan was made for.
+                      minLength: 0
+                      maxLength: 256
+                    plan:
+                      type: string
+                      description: The plan that all shards are restored with.
+                      minLength: 1
+                      maxLength: 4096
+                    timeline:
+                      type: string
+                      description: The timeline that is restored.
+                      minLength: 0
+                      maxLength: 256
+                    shards:
+                      type: integer
+                      description: Number of shards in the archive.
+                      minimum: 0
+                      maximum: 9007199254740991
+                      format: int64
+                    lostSecondsMax:
+                      type: integer
+                      description: "A promotion lost the writes of at most this period before it. 0: none."
+                      minimum: 0
+                      maximum: 9007199254740991
+                      format: int64
+                    fenceError:
+                      type: string
+                      description: Why a promotion couldn't ask the old primary to stop.
+                      minLength: 0
+                      maxLength: 256
+                  required:
+                    - mode
+                    - request
                 tls:
                   type: object
                   description: Encryption between clients and nodes.
@@ -2604,6 +3043,16 @@ rules:
       - networking.k8s.io
     resources:
       - networkpolicies
+    verbs:
+      - list
+      - watch
+      - create
+      - patch
+      - delete
+  - apiGroups:
+      - batch
+    resources:
+      - cronjobs
     verbs:
       - list
       - watch

@@ -18,6 +18,7 @@ import {
 } from "./connect.ts";
 import { addConsoleCommand } from "./console.ts";
 import { PodForwards } from "./port-forward.ts";
+import { addSwitchCommands } from "./promote.ts";
 import { addRecoverCommand } from "./recover.ts";
 import { addRestartCommand } from "./restart.ts";
 import { addSupportBundleCommand } from "./support-bundle.ts";
@@ -43,6 +44,7 @@ spec.auth.policies gives an account, and requires create serviceaccounts/token.`
 const ownCommands: ReadonlySet<string> = new Set([
   "restart",
   "recover",
+  "promote",
   "console",
   "support-bundle",
 ]);
@@ -79,11 +81,12 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
     .action(actionOf(streams, saveSnapshot));
   addRestartCommand(program, parts);
   addRecoverCommand(program, parts);
+  addSwitchCommands(program, parts);
   addConsoleCommand(program, parts);
   addSupportBundleCommand(program, parts);
   groupCommands(program);
   program.hook("preAction", async (_program, command) => {
-    if (ownCommands.has(command.name())) return;
+    if (ownCommands.has(command.name()) && command.parent === program) return;
     const flags = command.optsWithGlobals<PluginFlags>();
     const name = command.args.shift() ?? "";
     const found = await findCluster(name, flags, streams);

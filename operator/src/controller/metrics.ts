@@ -197,6 +197,9 @@ export class OperatorMetrics {
   /** @param succeededAt ms since the epoch, or null if the reconcile failed */
   noteCluster(key: ClusterKey, status: KVClusterStatus, succeededAt: number | null): void {
     const labels = labelsOf(key);
+    // Archiving and Restorable disappear with `spec.backup`.
+    for (const condition of conditionTypes)
+      this.#gauge("condition").remove({ ...labels, condition });
     for (const { type, status: value } of status.conditions ?? []) {
       this.#gauge("condition").set({ ...labels, condition: type }, conditionValue[value]);
     }

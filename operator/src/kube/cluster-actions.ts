@@ -12,6 +12,7 @@ import {
   type KVCluster,
   namesOf,
   type OwnerReference,
+  PLAN_ANNOTATION,
   patchedMetadata,
   recoveredAnnotations,
   SUPERSEDED_LABEL,
@@ -116,6 +117,8 @@ async function change(
     }
     case "refreshAccess":
       return await markPod(connection, named(resources.pod, action.pod), action.mark);
+    case "promoteFollower":
+      return await promoteFollower(connection, named(resources.pod, action.pod), action);
     case "evictPod":
       return await evictPod(connection, { namespace, name: action.pod }, action.uid);
     case "deleteClaim": {
@@ -169,6 +172,16 @@ async function markPod(connection: KubeConnection, pod: Target, mark: string): P
   } catch (error) {
     if (!isKubeError(error, "notFound")) throw error;
   }
+}
+
+async function promoteFollower(
+  connection: KubeConnection,
+  pod: Target,
+  { uid, plan }: ActionOf<"promoteFollower">,
+): Promise<void> {
+  await patchObject(connection, pod, {
+    metadata: { uid, annotations: { [PLAN_ANNOTATION]: plan } },
+  });
 }
 
 interface Release {

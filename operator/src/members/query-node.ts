@@ -9,11 +9,17 @@ const ROUND_TIMEOUT_MS = 1_500;
 /** The node itself waits up to two seconds for shards that don't respond. */
 const SHARDS_TIMEOUT_MS = 5_000;
 
-/** @param shardsFrom which nodes are also asked for the shard map */
+export interface QueryOptions {
+  /** Which nodes are also asked for the shard map. */
+  readonly shardsFrom?: "none" | "leader" | "all";
+  /** Whether the leader is also asked about the archive. */
+  readonly withBackup?: boolean;
+}
+
 export async function queryNode(
   pod: string,
   client: KVStoreClient,
-  shardsFrom: "none" | "leader" | "all" = "none",
+  { shardsFrom = "none", withBackup = false }: QueryOptions = {},
 ): Promise<NodeView> {
   let readiness: Readiness;
   try {
@@ -28,10 +34,13 @@ export async function queryNode(
   const hasMap =
     readiness.leader !== null && (shardsFrom === "all" || shardsFrom === readiness.role);
   // Members don't depend on the version, the encryption keys or the shard map.
-  const [status, own, shards] = await Promise.all([
+  const [status, own, shards, backup] = await Promise.all([
     askStatus(readiness, client),
     client.status({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull),
     hasMap ? client.admin.shards({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull) : null,
+    withBackup && readiness.role === "leader"
+      ? client.admin.backupStatus({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull)
+      : null,
   ]);
   const reasons = typeof status === "string" ? [...readiness.reasons, status] : readiness.reasons;
   return {
@@ -41,6 +50,7 @@ export async function queryNode(
     isReady: readiness.ready || readiness.detached === true,
     ...(readiness.detached === true ? { isDetached: true } : {}),
     ...(shards === null ? {} : { shards }),
+    ...(backup === null ? {} : { backup }),
     reasons,
     status: typeof status === "string" ? null : status,
     version: own?.version ?? null,

@@ -44,7 +44,12 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
     // Each node has its own part of a dry run.
     const isDryRun = cluster.status?.sharding?.dryRun !== undefined;
     const from = isDryRun ? "all" : hasSharding(cluster) ? "leader" : "none";
-    return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client, from)));
+    const { backup, encryption, shardOf } = cluster.spec;
+    // An archive needs its keys even after `spec.backup` is removed.
+    const withBackup =
+      shardOf === undefined && (backup ?? encryption.deleteOldKeysAfter) !== undefined;
+    const options = { shardsFrom: from, withBackup } as const;
+    return await Promise.all([...clients].map(([pod, client]) => queryNode(pod, client, options)));
   }
 
   async execute(

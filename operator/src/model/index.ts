@@ -1,4 +1,6 @@
 /** Exports of the pure model: the resource, what was observed, what may be done. */
+
+export { backupLimits } from "./api/backup-schema.ts";
 export {
   checkSchemaVersion,
   kvClusterCrd,
@@ -72,12 +74,15 @@ export {
   memberAddresses,
   NODE_CONTAINER,
   ordinalOf,
+  PLAN_ANNOTATION,
   POD_SELECTOR,
   parentName,
   paths,
+  planPodName,
   podHost,
   podName,
   ports,
+  REQUEST_ANNOTATION,
   RESTART_ANNOTATION,
   RESTORE_ANNOTATION,
   RESTORE_CONTAINER,
@@ -104,6 +109,7 @@ export type {
   ObservedKeyRing,
   ObservedOwnership,
   ObservedPassword,
+  ObservedPlanPod,
   ObservedPod,
   ObservedRecoveryPod,
   ObservedRestorePod,
@@ -111,6 +117,7 @@ export type {
   ObservedShard,
   ObservedStatefulSet,
   OperatorDefaults,
+  PlanOutcome,
   RecoveryOutcome,
   RejectedPod,
   RestoreOutcome,

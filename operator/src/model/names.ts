@@ -59,11 +59,23 @@ export const recoveredAnnotations = {
 export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
 /** The volume with the certificate that nodes show to clients. */
 export const TLS_VOLUME = "node-tls";
+/** Label on the pods that run `backup-tool`, of all shards: the parent's name. */
+export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
+/** On the pod that plans a restore: hash of what the spec has asked for. */
+export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
+/** On a standby's pods, once it is promoted: the plan that they finish with. */
+export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";
+export const archiveVolumes = {
+  location: "archive",
+  recoveryKey: "recovery-key",
+  plan: "restore-plan",
+} as const;
 /** Names of the volumes in a pod that the operator makes; `backup` is in the pod of a restore. */
 export const ownVolumes: readonly string[] = [
   CLAIM_TEMPLATE,
   ...["config", "access", "auth", "keyring", "peer", "issuers", "backup", TLS_VOLUME],
   ...["peer-tls", "peer-keys"],
+  ...Object.values(archiveVolumes),
 ];
 
 export const ports = { http: 5000, peer: 5100, metrics: 8000, etcd: 2379 } as const;
@@ -79,6 +91,11 @@ export const paths = {
   authSecret: "/etc/kvcluster/secrets/auth/jwt-secret",
   /** In the pod that restores a backup: its file, or the Secret for the download. */
   backup: "/backup",
+  /** The archive's volume, or the credentials and the CA of its bucket. */
+  archive: "/etc/kvcluster/archive",
+  /** Directories in the pods that restore an archive. */
+  recoveryKey: "/etc/kvcluster/secrets/recovery",
+  plan: "/etc/kvcluster/restore",
   keyRing: "/etc/kvcluster/secrets/keyring/key-ring.json",
   peerSecret: "/etc/kvcluster/secrets/peer/peer-secret",
   /** Of the client port, with `tls.crt`, `tls.key` and `ca.crt`. */
@@ -135,9 +152,16 @@ export interface ChildNames {
   readonly serviceMonitor: string;
   readonly prometheusRule: string;
   readonly dashboard: string;
+  /** key `recovery-key`. The user creates it for a restore. */
+  readonly recoveryKeySecret: string;
+  readonly restoreTest: string;
+  readonly archiveNetworkPolicy: string;
 }
 
+const CRON_JOB_NAME_LENGTH_MAX = 52;
+
 export function childNames(name: string): ChildNames {
+  const restoreTest = `${name}-restore-test`;
   return {
     statefulSet: name,
     clientService: name,
@@ -157,6 +181,9 @@ export function childNames(name: string): ChildNames {
     serviceMonitor: name,
     prometheusRule: name,
     dashboard: `${name}-dashboard`,
+    recoveryKeySecret: `${name}-recovery-key`,
+    restoreTest: restoreTest.length > CRON_JOB_NAME_LENGTH_MAX ? name : restoreTest,
+    archiveNetworkPolicy: `${name}-archive-egress`,
   };
 }
 
@@ -175,6 +202,11 @@ export function parentName(shard: string): string | null {
 /** The pod that writes a backup into the first volume, before there are nodes. */
 export function restorePodName(cluster: string): string {
   return `${cluster}-restore`;
+}
+
+/** The pod that reads an archive before it is restored. */
+export function planPodName(cluster: string): string {
+  return `${cluster}-plan`;
 }
 
 /** Pod of an ordinal; also the member's name. */

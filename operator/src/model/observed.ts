@@ -3,9 +3,9 @@
  * is one immutable value, and the only input of `plan` besides the operator's defaults.
  */
 
-import type { Alarm, ClusterStatus, ShardsResponse } from "@kvcluster/protocol";
+import type { Alarm, BackupStatus, ClusterStatus, ShardsResponse } from "@kvcluster/protocol";
 import type { SavedStatus } from "./api/saved-status.ts";
-import type { KVCluster, KVRestore } from "./api/types.ts";
+import type { KVCluster, KVRestore, RestoreStatus } from "./api/types.ts";
 import type { Difference } from "./desired/difference.ts";
 import type { Mutation } from "./desired/webhook-changes.ts";
 import type { KubeObject } from "./kube-object.ts";
@@ -91,8 +91,26 @@ export interface ObservedRestorePod {
   readonly intent: string | null;
   /** It is being deleted, or belongs to an earlier KVCluster of this name. */
   readonly isLeaving: boolean;
+  /** The end of its grace period, in ms since the epoch, while it is being deleted. */
+  readonly deletingUntil?: number | null;
+  /** A standby's pod has caught up. */
+  readonly isReady?: boolean;
+  /** A standby's pod has the plan of its promotion. */
+  readonly hasPlan?: boolean;
   readonly outcome: RestoreOutcome;
 }
+
+/** The pod that plans a restore from an archive. */
+export interface ObservedPlanPod extends Omit<ObservedRestorePod, "outcome"> {
+  /** Its `REQUEST_ANNOTATION`. */
+  readonly request: string | null;
+  readonly outcome: PlanOutcome;
+}
+
+export type PlanOutcome =
+  | RestoreOutcome
+  /** The result is empty if the archive is. */
+  | { readonly type: "planned"; readonly result: Omit<RestoreStatus, "mode" | "request"> };
 
 export type RestoreOutcome =
   /** `problem`: why it doesn't start. */
@@ -105,6 +123,8 @@ export type RestoreOutcome =
       readonly revision: number | null;
     }
   | { readonly type: "failed"; readonly why: string }
+  /** It has failed, and the kubelet restarts it. */
+  | { readonly type: "retrying"; readonly why: string }
   /** Evicted, or lost with its Kubernetes node. */
   | { readonly type: "disrupted" };
 
@@ -202,6 +222,8 @@ export type NodeView =
       readonly isDetached?: boolean;
       /** `GET /v1/shards`. Only from the nodes of a parent. */
       readonly shards?: ShardsResponse;
+      /** `GET /v1/backup`. Only from the leader of shard 0, and only if the spec needs it. */
+      readonly backup?: BackupStatus;
       /** Why it is not ready, from `/readyz`. */
       readonly reasons: readonly string[];
       /** `GET /v1/cluster`; null when the node has no identity or the request failed. */
@@ -367,6 +389,9 @@ export interface Observed {
   readonly claims: readonly ObservedClaim[];
   readonly inactiveClaims?: readonly ObservedClaim[];
   readonly restorePod: ObservedRestorePod | null;
+  readonly planPod?: ObservedPlanPod | null;
+  /** The claim that `spec.backup` names, unless it is missing or being deleted. */
+  readonly archiveClaim?: { readonly accessModes: readonly unknown[] };
   /** The KVRestores that name this cluster, oldest first. */
   readonly restores: readonly KVRestore[];
   readonly recoveryPods: readonly ObservedRecoveryPod[];

@@ -15,3 +15,9 @@ export function parseTime(text: string): number | null {
   const ms = PATTERN.test(text) ? Date.parse(text) : Number.NaN;
   return Number.isNaN(ms) ? null : ms;
 }
+
+/** @param text a whole number of hours, minutes or seconds, such as `90m` */
+export function durationMs(text: string): number {
+  const unitSeconds = text.endsWith("h") ? 3600 : text.endsWith("m") ? 60 : 1;
+  return Number.parseInt(text, 10) * unitSeconds * 1000;
+}

@@ -63,6 +63,8 @@ export function describeAction(action: Action): string {
       return `update the Secret of user ${action.user}`;
     case "refreshAccess":
       return `refresh the policies file of pod ${action.pod}`;
+    case "promoteFollower":
+      return `promote pod ${action.pod}`;
     case "rotateKey":
       return `rotate the encryption key in Secret ${action.secret}`;
     case "deleteKeys":

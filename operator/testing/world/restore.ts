@@ -1,55 +1,122 @@
-/** The pod that restores a backup into the first volume of a simulated world. */
+/** The pods that plan a restore, and restore a backup into the first volume of a simulated world. */
+import { at, listOf } from "../../src/kube/client/decode-json.ts";
 import {
   INTENT_ANNOTATION,
   type KubeObject,
+  type ObservedPlanPod,
   type ObservedRestorePod,
+  type PlanOutcome,
+  REQUEST_ANNOTATION,
   type RestoreOutcome,
 } from "../../src/model/index.ts";
-import type { Scene } from "./rules.ts";
+import { type Scene, Violation } from "./rules.ts";
 
 const RUNS_MS = 10_000;
+const RUNNING = { type: "running", problem: null } as const;
+
+interface ToolPod<Outcome> {
+  readonly fixed: Omit<ObservedPlanPod, "outcome">;
+  readonly args: readonly string[];
+  readonly endsAt: number;
+  outcome: Outcome;
+  plan: string | undefined;
+}
+
+interface SimArchive {
+  /** 0: it is empty. */
+  shards: number;
+  isDemoted: boolean;
+  /** Why it can't be read. */
+  error: string | null;
+}
+
+function valueIn(args: readonly string[], flag: string): string | undefined {
+  return args.includes(flag) ? args[args.indexOf(flag) + 1] : undefined;
+}
 
 export class SimRestore {
+  readonly archive: SimArchive = { shards: 0, isDemoted: false, error: null };
+  /** The plan that the data on the volume came from. */
+  restoredWith: string | undefined;
   readonly #world: Scene;
-  #pod: (Omit<ObservedRestorePod, "outcome" | "isLeaving"> & { readonly endsAt: number }) | null =
-    null;
-  #outcome: RestoreOutcome = { type: "running", problem: null };
+  #pod: ToolPod<RestoreOutcome> | null = null;
+  #planPod: ToolPod<PlanOutcome> | null = null;
 
   constructor(world: Scene) {
     this.#world = world;
   }
 
-  applyPod({ metadata }: KubeObject): void {
-    if (this.#pod !== null) return;
-    const intent = metadata.annotations?.[INTENT_ANNOTATION] ?? null;
-    const uid = this.#world.kubernetes.newUid();
-    this.#pod = { name: metadata.name, uid, intent, endsAt: this.#world.kubernetes.now + RUNS_MS };
-    this.#outcome = { type: "running", problem: null };
+  applyPod({ metadata: { name, annotations = {} }, spec }: KubeObject): void {
+    const { kubernetes } = this.#world;
+    const intent = annotations[INTENT_ANNOTATION] ?? null;
+    const request = annotations[REQUEST_ANNOTATION] ?? null;
+    if ((request === null ? this.#pod : this.#planPod) !== null) return;
+    const fixed = { name, uid: kubernetes.newUid(), intent, request, isLeaving: false };
+    const args = listOf(at(listOf(at(spec, "containers"))[0], "args")).map(String);
+    const plan = valueIn(args, "--plan");
+    const pod = { fixed, args, plan, endsAt: kubernetes.now + RUNS_MS, outcome: RUNNING };
+    if (request === null) this.#pod = pod;
+    else this.#planPod = pod;
   }
 
   /** @returns false when the pod is another */
   deletePod(uid: string): boolean {
-    if (this.#pod?.uid !== uid) return false;
-    this.#pod = null;
+    if (this.#pod?.fixed.uid === uid) this.#pod = null;
+    else if (this.#planPod?.fixed.uid === uid) this.#planPod = null;
+    else return false;
     return true;
   }
 
+  promote(uid: string, plan: string): void {
+    if (this.#pod?.fixed.uid === uid) this.#pod.plan = plan;
+  }
+
+  discardClaim(): void {
+    const claim = this.#world.kubernetes.claimAt(0);
+    if (!claim?.isForRestore || this.#pod !== null) throw new Violation("a used claim is deleted");
+    claim.isDeleting = true;
+  }
+
   tick(): void {
-    if (this.#pod === null || this.#outcome.type !== "running") return;
-    if (this.#world.kubernetes.now >= this.#pod.endsAt) this.#outcome = this.#end();
+    const [pod, planPod, { now }] = [this.#pod, this.#planPod, this.#world.kubernetes];
+    if (planPod !== null && planPod.outcome.type !== "planned" && now >= planPod.endsAt) {
+      planPod.outcome = this.#plan(planPod.args);
+    }
+    if (pod?.outcome.type !== "running" || now < pod.endsAt) return;
+    if (!pod.args.includes("--follow") || pod.plan !== undefined) pod.outcome = this.#end(pod.plan);
   }
 
   observe(): ObservedRestorePod | null {
     if (this.#pod === null) return null;
-    const { endsAt: _, ...pod } = this.#pod;
-    return { ...pod, isLeaving: false, outcome: this.#outcome };
+    const { fixed, outcome, endsAt, plan } = this.#pod;
+    const isReady = this.#world.kubernetes.now >= endsAt && this.archive.error === null;
+    return { ...fixed, outcome, isReady, hasPlan: plan !== undefined };
+  }
+
+  observePlanPod(): ObservedPlanPod | null {
+    return this.#planPod && { ...this.#planPod.fixed, outcome: this.#planPod.outcome };
+  }
+
+  /** No two plans are the same. */
+  #plan(args: readonly string[]): PlanOutcome {
+    const { shards, isDemoted, error } = this.archive;
+    if (error !== null) return { type: "retrying", why: error };
+    if (shards === 0 && args.includes("--allow-empty")) return { type: "planned", result: {} };
+    if (shards === 0) return { type: "retrying", why: "ARCHIVE_EMPTY: it has no backup" };
+    const promote = valueIn(args, "--promote");
+    if (promote === "planned" && !isDemoted) return RUNNING;
+    const plan = `${promote ?? valueIn(args, "--to") ?? "latest"} at ${this.#world.kubernetes.now}`;
+    const loss = promote === undefined ? {} : { lostSecondsMax: isDemoted ? 0 : 7 };
+    return { type: "planned", result: { plan, timeline: "old", shards, ...loss } };
   }
 
   /** As the program with `--if-blank`: data that is there stays. */
-  #end(): RestoreOutcome {
+  #end(plan: string | undefined): RestoreOutcome {
     const { kubernetes, store } = this.#world;
     const claim = kubernetes.claimAt(0);
     if (claim === undefined) return { type: "failed", why: "it has no volume" };
+    if (this.archive.error !== null) return { type: "failed", why: this.archive.error };
+    if (claim.disk === null) this.restoredWith = plan;
     claim.disk ??= store.bootstrap(`${kubernetes.name}-0`);
     return { type: "restored", clusterId: claim.disk.clusterId, keys: 1, revision: 1 };
   }

@@ -101,7 +101,7 @@ export class World {
   forbid: (object: KubeObject) => string | null = () => null;
   /** A mutating webhook. */
   webhook: (object: KubeObject) => KubeObject = (object) => object;
-  readonly #restore = new SimRestore(this);
+  readonly restore: SimRestore = new SimRestore(this);
   readonly #history: KubeView[] = [];
   #cluster: KVCluster | null = null;
   #clustersCreated = 0;
@@ -145,7 +145,7 @@ export class World {
     const isAttached = this.sharding?.isDetached(this) !== true;
     this.kubernetes.tick(ms, (pod) => isAttached && this.nodes.isServing(pod));
     this.store.tick(this.kubernetes.live(), this.writes);
-    this.#restore.tick();
+    this.restore.tick();
     this.recovery.tick();
     if (!this.mayLoseData) checkData(this);
     this.remember();
@@ -298,7 +298,8 @@ export class World {
       pods: kubernetes.observedPods(),
       rejectedPods: kubernetes.rejectedPods(),
       claims: kubernetes.observedClaims(this.#cluster),
-      restorePod: this.#restore.observe(),
+      restorePod: this.restore.observe(),
+      planPod: this.restore.observePlanPod(),
       restores: this.recovery.restores,
       recoveryPods: this.recovery.observePods(),
       issuer: { type: "known", issuers: ["https://issuer"], jwks: '{"keys":[]}' },
@@ -347,10 +348,11 @@ export class World {
       case "createSecret":
         this.#createSecret(action);
         break;
+      case "promoteFollower":
+        this.restore.promote(action.uid, action.plan);
+        break;
       case "deleteChild":
-        this.deleteChild(keyOf(action.object));
-        if (action.object.kind !== "StatefulSet") break;
-        for (const pod of this.kubernetes.pods) this.kubernetes.deletePod(pod);
+        this.#deleteObject(action.object);
         break;
       case "orphanStatefulSet":
         this.#orphanStatefulSet(action.uid);
@@ -359,7 +361,7 @@ export class World {
         this.#setOwned(action);
         break;
       case "deletePod":
-        if (this.#restore.deletePod(action.uid)) break;
+        if (this.restore.deletePod(action.uid)) break;
         if (this.recovery.deletePod(action.uid, action.force)) break;
         this.#deletePod(action.uid, action.force);
         break;
@@ -392,12 +394,19 @@ export class World {
     }
   }
 
+  #deleteObject(object: KubeObject): void {
+    if (object.kind === "PersistentVolumeClaim") this.restore.discardClaim();
+    else this.deleteChild(keyOf(object));
+    if (object.kind !== "StatefulSet") return;
+    for (const pod of this.kubernetes.pods) this.kubernetes.deletePod(pod);
+  }
+
   #apply(intent: KubeObject): void {
     const rejection = this.forbid(intent);
     if (rejection !== null) throw new SimKubeError("forbidden", rejection);
     const object = storedQuantity(this.webhook(intent));
     if (this.recovery.apply(object)) return;
-    if (object.kind === "Pod") this.#restore.applyPod(object);
+    if (object.kind === "Pod") this.restore.applyPod(object);
     else if (object.kind === "PersistentVolumeClaim") {
       this.kubernetes.createRestoreClaim(sizeOf(object));
     } else this.#applyChild(object);

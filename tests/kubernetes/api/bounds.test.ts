@@ -12,6 +12,7 @@ import {
 } from "../../../operator/src/model/index.ts";
 import { atApiServer } from "./api-server.test-kit.ts";
 import {
+  archiveSpecs,
   at,
   certManagerSpec,
   fullSpec,
@@ -70,6 +71,7 @@ const all = [
   ...below(["encryption"], webRestoreSpec),
   ...below(["sharding"], shardedSpec),
   ...below(["shardOf"], shardSpec),
+  ...Object.values(archiveSpecs).flatMap((base) => [...below([], base)]),
 ];
 
 interface Case extends Field {
@@ -180,7 +182,7 @@ test("what is required is missed at its place", async () => {
 
 test("the bounds of numbers are legal themselves", async () => {
   const numbers = all.filter(({ schema }) => schema["type"] === "integer");
-  assert.equal(numbers.length, 35);
+  assert.equal(numbers.length, 37);
   for (const { path, schema, base } of numbers) {
     for (const bound of [schema["minimum"], schema["maximum"]]) {
       const name = base === shardSpec ? `store-s${bound}` : "store";

@@ -24,6 +24,7 @@ import { ApiServer } from "./api-server.test-kit.ts";
 
 const plurals: Readonly<Record<string, string>> = {
   ConfigMap: "configmaps",
+  CronJob: "cronjobs",
   NetworkPolicy: "networkpolicies",
   PodDisruptionBudget: "poddisruptionbudgets",
   Service: "services",
@@ -57,8 +58,9 @@ function familyOf(inputs: DesiredInputs): Family {
 }
 
 function inputsFor(cluster: KVCluster): DesiredInputs {
+  const backup = { timeline: "5f0c", periods: [], keysNeeded: [] };
   return {
-    cluster,
+    cluster: { ...cluster, status: { ...cluster.status, backup } },
     image: "localhost/kvcluster/node:none",
     // No pods: there is no image and nobody to bootstrap them.
     replicas: 0,

@@ -20,7 +20,7 @@ import {
   managedByUs,
   pathOf,
 } from "./children.test-kit.ts";
-import { shardedSpec } from "./specs.test-kit.ts";
+import { backupSpec, shardedSpec } from "./specs.test-kit.ts";
 
 let arrived: ChildrenStage | undefined;
 
@@ -31,7 +31,7 @@ function stage(): ChildrenStage {
 
 const specs: readonly (readonly [string, JsonObject])[] = [
   ["plain", {}],
-  ["full", shardedSpec],
+  ["full", { ...shardedSpec, backup: backupSpec }],
 ];
 const families = new Map<string, Family>();
 

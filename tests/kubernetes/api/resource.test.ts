@@ -64,6 +64,8 @@ const status = {
     dryRun: { prefixes: [""], clients: [] },
     unrestored: [1],
   },
+  backup: { timeline: "5f0c", periods: [], keysNeeded: ["k1"] },
+  restore: { mode: "Restore", request: "a", plan: "{}", lostSecondsMax: 0 },
 } satisfies Required<KVClusterStatus>;
 
 test("`kubectl get kvc` shows Ready, Members, Leader, Version, Shards, Move and Age", async () => {

@@ -210,6 +210,26 @@ test("the operator's parts work with the chart's rights", { timeout: 300_000 }, 
   await applyCluster(switched(true));
   await holds("the cluster is seen", async () => (await port.cluster(key)) !== null);
   await settle();
+  // With a timeline, it gets the CronJob of the restore tests.
+  await applyCluster({ ...switched(true), backup: { s3: { url: "s3://backups/store" } } });
+  const patch = JSON.stringify({
+    status: { backup: { timeline: "a", periods: [], keysNeeded: [] } },
+  });
+  await kubectl([
+    "patch",
+    "kvc/store",
+    "-n",
+    namespace,
+    "--subresource=status",
+    "--type=merge",
+    "-p",
+    patch,
+  ]);
+  await holds(
+    "the timeline is seen",
+    async () => (await port.cluster(key))?.status?.backup !== undefined,
+  );
+  await settle();
   const reported = { type: "Normal", reason: "Scaling", note: "from 1 to 3" } as const;
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);

@@ -11,7 +11,15 @@ import {
   rootStructure,
 } from "../../../operator/src/model/index.ts";
 import { atApiServer, type Response } from "./api-server.test-kit.ts";
-import { fullSpec, type Path, put, shardedSpec, shardSpec, shownPath } from "./specs.test-kit.ts";
+import {
+  archiveSpecs,
+  fullSpec,
+  type Path,
+  put,
+  shardedSpec,
+  shardSpec,
+  shownPath,
+} from "./specs.test-kit.ts";
 
 const server = atApiServer("rules");
 
@@ -418,6 +426,58 @@ test("the backup can be corrected until the store exists, and never changed late
   }
   const scaled = await server().tryPatch("restored", { spec: { replicas: 5 } });
   assert.equal(scaled.type, "accepted", JSON.stringify(scaled));
+});
+
+test("an archive's location, schedules and target are checked", async () => {
+  const archive = ["bootstrap", "restore", "archive"];
+  const claim = { claimName: "a", path: "b" };
+  const inBucket = (at: Path): Case[] => [
+    [[...at, "s3", "url"], "s3://a/../b?c", "must be a bucket and a prefix"],
+    [[...at, "s3", "endpoint"], "https://user@a", "must be an http or https address"],
+    ...nameCases([...at, "s3", "credentialsSecret"]),
+    ...nameCases([...at, "s3", "caConfigMap"]),
+    [[...at, "persistentVolumeClaim"], claim, "give ", at],
+  ];
+  const onClaim = (at: Path): Case[] => [
+    ...nameCases([...at, "persistentVolumeClaim", "claimName"]),
+    [[...at, "persistentVolumeClaim", "path"], "a/../..", "must be a directory"],
+  ];
+  const others: Case[] = [
+    ...["full", "test"].flatMap((task): Case[] => [
+      [["backup", task, "schedule"], "0 0 3 * * *", "must be five cron fields"],
+      [["backup", task, "timeZone"], "+02:00", "must be the name of a time zone"],
+    ]),
+    [["backup", "interval"], "0s", "must be seconds or minutes"],
+    [["backup", "retention", "period"], "14d", "must be a number of hours"],
+    [["backup", "recoveryKeys", 0], "AGE-SECRET-KEY-1", "must be a public key"],
+    [[...archive, "toTime"], "2026-05-04T13:59:00", "must be a time with an offset"],
+    [[...archive, "follow"], true, "give at most one of toTime", archive],
+    [[...archive, "promote"], "Forced", "promote needs follow", archive],
+    ...nameCases([...archive, "recoveryKeySecret"]),
+  ];
+  for (const [base, broken] of [
+    [archiveSpecs.bucket, [...inBucket(["backup"]), ...inBucket(archive), ...others]],
+    [archiveSpecs.claim, [...onClaim(["backup"]), ...onClaim(archive)]],
+  ] as const) {
+    for (const [path, value, says, where = path] of broken) {
+      const response = await server().tryCreate(put(base, path, value));
+      assertRejected(response, { field: shownPath(where), says });
+    }
+  }
+});
+
+test("a standby's restore can be removed only after all shards are restored", async () => {
+  await server().create({ paused: true, ...archiveSpecs.standby }, "standby");
+  const removeWith = async (status: object): Promise<Response> => {
+    await server().kube.patch(`${server().pathOf("standby")}/status`, { status });
+    return await server().tryPatch("standby", { spec: { bootstrap: null } });
+  };
+  const following = await removeWith({ restore: { mode: "Follow", request: "a" } });
+  assertRejected(following, { field: "<nil>", says: "this standby would become a second" });
+  const sharding = { ready: "1/2", mapVersion: 1, shards: [], unrestored: [1] };
+  const halfway = await removeWith({ clusterId: "5f0c", sharding });
+  assertRejected(halfway, { field: "<nil>", says: "spec.bootstrap is used only" });
+  assert.equal((await removeWith({ sharding: { unrestored: null } })).type, "accepted");
 });
 
 /** Every rule of a schema, with the path that the API server gives its rejections. */

@@ -210,6 +210,32 @@ export const webRestoreSpec: Json = put(
   { rotateEvery: "2160h", deleteOldKeysAfter: "8760h" },
 );
 
+const s3 = {
+  ...{ url: "s3://backups/shop/store", endpoint: "https://s3.example:9000", region: "eu" },
+  ...{ pathStyle: true, credentialsSecret: "bucket", caConfigMap: "bucket-ca" },
+};
+const persistentVolumeClaim = { claimName: "archives", path: "shop/store" };
+
+export const backupSpec: JsonObject = {
+  s3,
+  interval: "30s",
+  full: { schedule: "*/30 1-5 * JAN mon-fri", timeZone: "Europe/Berlin" },
+  retention: { period: "48h", fullBackupsMin: 2 },
+  test: { enabled: true, schedule: "0 5 1,15 * *", timeZone: "UTC" },
+  recoveryKeys: ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"],
+};
+
+function restoring(archive: JsonObject, backup: JsonObject = { s3 }): JsonObject {
+  return { backup, bootstrap: { restore: { archive } } };
+}
+
+/** Most fields of a restore from an archive exclude each other. */
+export const archiveSpecs: Readonly<Record<"bucket" | "claim" | "standby", JsonObject>> = {
+  bucket: restoring({ s3, timeline: "5f0c", toTime: "2026-05-04T13:59:00.5+02:00" }, backupSpec),
+  claim: restoring({ persistentVolumeClaim, toRevision: 7 }, { persistentVolumeClaim }),
+  standby: restoring({ follow: true, promote: "Planned", ifEmpty: "Fail", recoveryKeySecret: "a" }),
+};
+
 export const shardedSpec: JsonObject = {
   ...fullSpec,
   sharding: { shards: 3, prefixes: ["users/"], balance: false, retainSeconds: 60 },

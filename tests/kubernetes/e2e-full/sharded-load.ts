@@ -7,6 +7,10 @@
  *   GET /stop      stops them, and waits for the watch to catch up
  *   GET /fill/N    writes N MiB of random values
  *   GET /lost      the acknowledged keys that are missing or changed
+ *   GET /writes    the writers' acknowledged writes, with their times
+ *   GET /hashes    the hash of each stored value, without the lock
+ *   GET /delete    deletes each partition with a range delete
+ *   GET /backup    the response of `GET /v1/backup`
  *   GET /shards    the response of `GET /v1/shards`
  */
 import { hash, randomBytes } from "node:crypto";
@@ -36,6 +40,7 @@ const connect = (): KVStoreClient =>
 const client = connect();
 /** The hash of each key's value. */
 const acknowledged = new Map<string, string>();
+const writes: object[] = [];
 let keys = 0;
 
 function nextKey(): string {
@@ -89,6 +94,7 @@ class Clients {
       const path = `/v1/kv/${key}`;
       if ((await send({ method: "PUT", path, body })) === null) continue;
       acknowledged.set(key, hash("sha1", body));
+      writes.push({ key, hash: acknowledged.get(key), timeMs: Date.now() });
       this.report.writes = this.#written.push(key);
       const read = await send({ method: "GET", path });
       if (read !== null && read !== body) this.#note("violations", `${key} reads as ${read}`);
@@ -143,19 +149,33 @@ async function fill(mebibytes: number): Promise<void> {
   await Promise.all([write(), write(), write()]);
 }
 
-async function findLost(): Promise<readonly string[]> {
-  const missing = new Map(acknowledged);
+async function readHashes(): Promise<Readonly<Record<string, string>>> {
+  const hashes: Record<string, string> = {};
   await using reader = connect();
   for await (const entry of reader.list({ prefix: "load/" })) {
-    if (missing.get(entry.keyText()) === hash("sha1", entry.value)) missing.delete(entry.keyText());
+    if (!entry.keyText().startsWith(LOCK)) hashes[entry.keyText()] = hash("sha1", entry.value);
   }
-  return [...missing.keys()];
+  return hashes;
+}
+
+async function findLost(): Promise<readonly string[]> {
+  const hashes = await readHashes();
+  return [...acknowledged.keys()].filter((key) => hashes[key] !== acknowledged.get(key));
+}
+
+async function deleteAll(): Promise<void> {
+  for (const letter of "abcdefghijklmnopqrstuvwxyz")
+    await client.deleteRange({ prefix: `load/${letter}/` });
 }
 
 let clients: Clients | null = null;
 
 serveProgram(async (path) => {
   if (path === "/shards") return await client.admin.shards();
+  if (path === "/backup") return await client.admin.backupStatus();
+  if (path === "/writes") return writes;
+  if (path === "/hashes") return await readHashes();
+  if (path === "/delete") await deleteAll();
   if (path === "/lost") return await findLost();
   if (path.startsWith("/fill/")) await fill(Number(path.slice("/fill/".length)));
   if (path === "/stop") await clients?.stop();

@@ -37,8 +37,11 @@ export class ShardedStore {
     this.#load = load;
   }
 
-  static async create(stage: Stage, spec: object): Promise<ShardedStore> {
-    const parent = stage.store("store");
+  static async create(
+    stage: Stage,
+    spec: object,
+    parent: Store = stage.store("store"),
+  ): Promise<ShardedStore> {
     await parent.create({ ...SHARDED_SPEC, ...spec });
     const load = await ProgramPod.start(parent, {
       name: "load",

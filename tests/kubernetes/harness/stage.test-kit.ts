@@ -61,6 +61,11 @@ export class Stage {
     );
   }
 
+  /** Starts to delete a namespace, and returns once nothing runs in it. */
+  emptyNamespace(name: string): Promise<void> {
+    return emptyNamespace(this.kube, name);
+  }
+
   store(name: string): Store {
     return new Store(this.kube, this.namespace, name);
   }
@@ -128,7 +133,9 @@ async function metricsPolicy(kube: Kube, namespace: string): Promise<object> {
 
 async function removeNamespace(kube: Kube, name: string): Promise<void> {
   if ((await kube.find(`/api/v1/namespaces/${name}`)) === null) return;
-  await kube.kubectl(["delete", "namespace", name, "--timeout=180s"], { timeoutMs: 200_000 });
+  await kube.kubectl(["delete", "namespace", name, "--timeout=180s", "--ignore-not-found"], {
+    timeoutMs: 200_000,
+  });
 }
 
 /**

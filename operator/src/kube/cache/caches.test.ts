@@ -18,6 +18,7 @@ const PLURALS = {
   services: "/api/v1",
   configmaps: "/api/v1",
   poddisruptionbudgets: "/apis/policy/v1",
+  cronjobs: "/apis/batch/v1",
   networkpolicies: "/apis/networking.k8s.io/v1",
   serviceaccounts: "/api/v1",
 } as const;

@@ -43,6 +43,7 @@ const CHILDREN: readonly Resource[] = [
   resources.configMap,
   resources.podDisruptionBudget,
   resources.networkPolicy,
+  resources.cronJob,
   resources.serviceAccount,
 ];
 

@@ -30,6 +30,7 @@ export type ResourceName =
   | "serviceAccount"
   | "podDisruptionBudget"
   | "networkPolicy"
+  | "cronJob"
   | "serviceMonitor"
   | "prometheusRule"
   | "certificate"
@@ -48,6 +49,7 @@ export const resources: Readonly<Record<ResourceName, Resource>> = {
   serviceAccount: resource("v1", "ServiceAccount", "serviceaccounts"),
   podDisruptionBudget: resource("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets"),
   networkPolicy: resource("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"),
+  cronJob: resource("batch/v1", "CronJob", "cronjobs"),
   serviceMonitor: resource(MONITORING_GROUP_VERSION, "ServiceMonitor", "servicemonitors"),
   prometheusRule: resource(MONITORING_GROUP_VERSION, "PrometheusRule", "prometheusrules"),
   certificate: resource(CERT_MANAGER_GROUP_VERSION, "Certificate", "certificates"),

@@ -22,7 +22,14 @@ import type { Caches } from "../cache/caches.ts";
 import type { AbsenceMemory } from "../cache/missing-pods.ts";
 import type { MutationMemory } from "../cache/mutation-memory.ts";
 import type { KubeConnection } from "../client/connection.ts";
-import { isOwnedBy, type LiveObject, labelOf, recordOf } from "../client/decode-json.ts";
+import {
+  at,
+  isOwnedBy,
+  type LiveObject,
+  labelOf,
+  listOf,
+  recordOf,
+} from "../client/decode-json.ts";
 import { readObject } from "../client/objects.ts";
 import { listObjects } from "../client/page-list.ts";
 import { type Resource, resources } from "../client/resources.ts";
@@ -34,7 +41,7 @@ import { readCertManager } from "./certificate-resource.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 import { readRejections } from "./rejected-pods.ts";
-import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
+import { observePlanPod, observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 import { observeRelatives } from "./shards.ts";
 import { observeStatefulSet } from "./stateful-set.ts";
 
@@ -101,6 +108,8 @@ export async function observeCluster(
     rejectedPods,
     claims: claims.sort((a, b) => a.ordinal - b.ordinal),
     restorePod: observeRestorePod(cluster, raw.pods),
+    planPod: observePlanPod(cluster, raw.pods),
+    ...(await readArchiveClaim(connection, cluster)),
     restores: restoresOf(cluster, raw.restores),
     recoveryPods: observeRecoveryPods(cluster, raw.pods),
     issuer: parts.issuer.view,
@@ -188,6 +197,20 @@ async function readConfigMaps(
   return new Map(
     found.flatMap(({ objects }) => objects.map((one) => [one.metadata.name, keysOf(one)])),
   );
+}
+
+async function readArchiveClaim(
+  connection: KubeConnection,
+  { metadata: { namespace }, spec }: KVCluster,
+): Promise<Pick<KubeView, "archiveClaim">> {
+  const name = spec.backup?.persistentVolumeClaim?.claimName;
+  if (name === undefined) return {};
+  const claim = await readObject(connection, {
+    resource: resources.claim,
+    key: { namespace, name },
+  });
+  if (claim === null || claim.metadata.deletionTimestamp !== undefined) return {};
+  return { archiveClaim: { accessModes: listOf(at(claim, "spec", "accessModes")) } };
 }
 
 interface FoundSecrets {

@@ -4,7 +4,7 @@ import { live } from "../../../testing/kube/kube-fixtures.ts";
 import { CLUSTER_UID, clusterWith } from "../../../testing/model/desired.ts";
 import type { RestoreOutcome } from "../../model/index.ts";
 import { resources } from "../client/resources.ts";
-import { observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
+import { observePlanPod, observeRecoveryPods, observeRestorePod } from "./restore-pod.ts";
 
 const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: CLUSTER_UID };
 
@@ -87,4 +87,24 @@ test("a recovery's pod reports what is on a volume, and an incomplete report is 
   }
   const failed = { type: "failed", why: "it ended without a result" };
   assert.deepEqual(inspect({ ...member, lastIndex: undefined }), [failed]);
+});
+
+test("a pod that the kubelet restarts reports its last error, and then its plan", () => {
+  const planned = (status: object): unknown => {
+    const parts = { metadata: { ownerReferences: [owner] }, spec: { restartPolicy: "OnFailure" } };
+    const pod = live(resources.pod, "store-plan", { ...parts, status });
+    return observePlanPod(clusterWith(), [pod])?.outcome;
+  };
+  const message = `${"listing 1 of 2\n".repeat(99)}AccessDenied: no\n`;
+  const tool = { name: "restore", lastState: { terminated: { exitCode: 1, message } } };
+  assert.deepEqual(planned({ containerStatuses: [tool] }), {
+    type: "retrying",
+    why: "AccessDenied: no",
+  });
+  assert.deepEqual(planned({ phase: "Failed", reason: "Evicted" }), { type: "disrupted" });
+  assert.deepEqual(planned(ended('{"isEmpty":true}', 0)), { type: "planned", result: {} });
+  assert.partialDeepStrictEqual(planned(ended("{}", 0)), { type: "failed" });
+  const plan = JSON.stringify({ timeline: "t", shards: 2, promotion: { lostMsMax: 1 } });
+  const result = { plan, timeline: "t", shards: 2, lostSecondsMax: 1 };
+  assert.deepEqual(planned(ended(plan, 0)), { type: "planned", result });
 });

@@ -1,9 +1,15 @@
-/** The pods that run `snapshot-tool`, as `plan` sees them, with the results that it reported. */
+/** The pods that run `snapshot-tool` or `backup-tool`, with the results that they reported. */
 import {
+  backupLimits,
   INTENT_ANNOTATION,
   type KVCluster,
+  type ObservedPlanPod,
   type ObservedRecoveryPod,
   type ObservedRestorePod,
+  PLAN_ANNOTATION,
+  type PlanOutcome,
+  planPodName,
+  REQUEST_ANNOTATION,
   RESTORE_CONTAINER,
   type RecoveryOutcome,
   type RestoreOutcome,
@@ -34,6 +40,16 @@ export function observeRestorePod(
   return pod === undefined ? null : observe(cluster, pod, restoredFrom);
 }
 
+export function observePlanPod(
+  cluster: KVCluster,
+  pods: readonly LiveObject[],
+): ObservedPlanPod | null {
+  const pod = pods.find(({ metadata }) => metadata.name === planPodName(cluster.metadata.name));
+  if (pod === undefined) return null;
+  const request = pod.metadata.annotations?.[REQUEST_ANNOTATION] ?? null;
+  return { ...observe(cluster, pod, plannedFrom), request };
+}
+
 export function observeRecoveryPods(
   cluster: KVCluster,
   pods: readonly LiveObject[],
@@ -49,18 +65,51 @@ export function observeRecoveryPods(
 /** @param decode turns the termination message of a pod that succeeded into its outcome */
 function observe<Result>(
   cluster: KVCluster,
-  { metadata, status }: LiveObject,
+  { metadata, spec, status }: LiveObject,
   decode: (message: string) => Result,
 ): Omit<ObservedRestorePod, "outcome"> & { readonly outcome: Result | RestoreOutcome } {
   // An earlier KVCluster of this name has another store.
   const isOurs = isOwnedBy(metadata, storeOf(cluster).uid);
+  const deletingUntil = timeOf(metadata.deletionTimestamp);
+  const retry = at(spec, "restartPolicy") === "OnFailure" ? retryOf(status) : null;
   return {
     name: metadata.name,
     uid: metadata.uid,
     intent: metadata.annotations?.[INTENT_ANNOTATION] ?? null,
     isLeaving: metadata.deletionTimestamp !== undefined || !isOurs,
-    outcome: isOurs ? outcomeOf(status, decode) : { type: "running", problem: null },
+    ...(deletingUntil === null ? {} : { deletingUntil }),
+    ...(hasCondition(status, "Ready") ? { isReady: true } : {}),
+    ...(metadata.annotations?.[PLAN_ANNOTATION] === undefined ? {} : { hasPlan: true }),
+    outcome: isOurs ? (retry ?? outcomeOf(status, decode)) : { type: "running", problem: null },
   };
+}
+
+function toolOf(status: unknown): unknown {
+  return recordsOf(at(status, "containerStatuses")).find(({ name }) => name === RESTORE_CONTAINER);
+}
+
+function hasCondition(status: unknown, type: string): boolean {
+  return recordsOf(at(status, "conditions")).some(
+    (one) => one["type"] === type && one["status"] === "True",
+  );
+}
+
+/** For a pod that the kubelet restarts. Returns null while the tool runs, or if it succeeded. */
+function retryOf(status: unknown): RestoreOutcome | null {
+  if (at(status, "phase") === "Failed") return { type: "disrupted" };
+  const tool = toolOf(status);
+  if (at(tool, "state", "running") !== undefined) return null;
+  const ended = at(tool, "state", "terminated") ?? at(tool, "lastState", "terminated");
+  if (ended === undefined || at(ended, "exitCode") === 0) return null;
+  const output = at(ended, "reason") === "OOMKilled" ? "OOMKilled" : textOf(at(ended, "message"));
+  return { type: "retrying", why: errorIn(output?.trim() || problemOf(status)) };
+}
+
+/** The tool's `CODE: message`, without the progress lines before it. */
+function errorIn(output: string | null): string {
+  const lines = (output ?? "it failed").split("\n");
+  const start = lines.findLastIndex((line) => /^[A-Z]\w+: /.test(line));
+  return lines.slice(Math.max(0, start)).join("\n").slice(0, MESSAGE_CHARACTERS_MAX);
 }
 
 function outcomeOf<Result>(
@@ -68,32 +117,44 @@ function outcomeOf<Result>(
   decode: (message: string) => Result,
 ): Result | RestoreOutcome {
   const phase = at(status, "phase");
-  const container = recordsOf(at(status, "containerStatuses")).find(
-    ({ name }) => name === RESTORE_CONTAINER,
-  );
-  const ended = at(container, "state", "terminated");
+  const ended = at(toolOf(status), "state", "terminated");
   const message = textOf(at(ended, "message"))?.trim() ?? "";
   if (phase === "Succeeded") return decode(message);
   const problem = problemOf(status);
   // An injected sidecar, such as a service mesh's proxy, keeps the pod running after the tool.
   if (phase !== "Failed" && ended === undefined) return { type: "running", problem };
-  const isDisrupted = recordsOf(at(status, "conditions")).some(
-    (condition) => condition["type"] === "DisruptionTarget" && condition["status"] === "True",
-  );
-  if (isDisrupted) return { type: "disrupted" };
+  if (hasCondition(status, "DisruptionTarget")) return { type: "disrupted" };
   if (at(ended, "exitCode") === 0) return decode(message);
   // The kubelet's reason, such as DeadlineExceeded, explains more than the tool's last output.
   const why = textOf(at(status, "reason")) || message === "" ? problem : message;
-  return { type: "failed", why: (why ?? "it failed").slice(0, MESSAGE_CHARACTERS_MAX) };
+  return { type: "failed", why: errorIn(why) };
 }
 
 /** @param message the document that `snapshot-tool restore` writes */
 function restoredFrom(message: string): RestoreOutcome {
   const result = parse(message);
+  if (at(result, "isUnused") === true)
+    return { type: "failed", why: "the archive doesn't have this shard" };
   const clusterId = textOf(at(result, "identity", "clusterId"));
   if (clusterId === null) return { type: "failed", why: "it ended without a result" };
   const [keys, revision] = [numberOf(at(result, "keys")), numberOf(at(result, "revision"))];
   return { type: "restored", clusterId, keys, revision };
+}
+
+/** @param plan the document that `backup-tool plan` writes */
+function plannedFrom(plan: string): PlanOutcome {
+  const parsed = parse(plan);
+  if (at(parsed, "isEmpty") === true) return { type: "planned", result: {} };
+  const [timeline, shards] = [textOf(at(parsed, "timeline")), numberOf(at(parsed, "shards"))];
+  if (timeline === null || shards === null)
+    return { type: "failed", why: "it ended without a result" };
+  const lostMs = numberOf(at(parsed, "promotion", "lostMsMax"));
+  const fenceError = textOf(at(parsed, "promotion", "fenceError"));
+  const promotion = {
+    ...(lostMs === null ? {} : { lostSecondsMax: Math.ceil(lostMs / 1000) }),
+    ...(fenceError ? { fenceError: fenceError.slice(0, backupLimits.characters) } : {}),
+  };
+  return { type: "planned", result: { plan, timeline, shards, ...promotion } };
 }
 
 function recoveredFrom(message: string): RecoveryOutcome {

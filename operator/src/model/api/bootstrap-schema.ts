@@ -1,6 +1,9 @@
 /** Schema of `spec.bootstrap`: what the store begins with. */
 import Type from "typebox";
+import { archiveRestoreSchema } from "./backup-schema.ts";
 import { checked, objectName, text, whole } from "./fields.ts";
+
+export const RESTORE_TIMEOUT_SECONDS = 21_600;
 
 const claimFile = Type.Object(
   {
@@ -53,20 +56,23 @@ const restore = Type.Object(
   {
     persistentVolumeClaim: Type.Optional(claimFile),
     http: Type.Optional(webFile),
+    archive: Type.Optional(archiveRestoreSchema),
     timeoutSeconds: whole("Time limit for the restore, including the download. Seconds.", {
       min: 60,
       max: 604_800,
-      default: 21_600,
+      default: RESTORE_TIMEOUT_SECONDS,
     }),
   },
   {
     description:
-      "A backup that the store begins with. Needs the key ring of the cluster that the backup " +
+      "A backup that the store begins with. A file needs the key ring of the cluster that it " +
       "came from, and no volume claims of an earlier cluster.",
     ...checked([
       {
-        rule: "has(self.persistentVolumeClaim) != has(self.http)",
-        message: "give exactly one of persistentVolumeClaim and http",
+        rule:
+          "[has(self.persistentVolumeClaim), has(self.http), has(self.archive)]" +
+          ".exists_one(isSet, isSet)",
+        message: "give exactly one of persistentVolumeClaim, http and archive",
       },
     ]),
   },
@@ -74,5 +80,9 @@ const restore = Type.Object(
 
 export const bootstrapSchema = Type.Object(
   { restore: Type.Optional(restore) },
-  { description: "Used only when the store is created. Immutable afterwards." },
+  {
+    description:
+      "Used only when the store is created. Immutable afterwards, except that a finished " +
+      "restore from an archive can be removed.",
+  },
 );

@@ -2,8 +2,9 @@
 import Type, { type TString } from "typebox";
 import { checked, objectName, text } from "./fields.ts";
 
-function hours(description: string): TString {
+export function hours(description: string, preset: { readonly default?: string } = {}): TString {
   return text(description, {
+    ...preset,
     max: 16,
     rules: [
       {

@@ -2,6 +2,7 @@
 
 import Type from "typebox";
 import { authSchema } from "./auth-schema.ts";
+import { backupSchema } from "./backup-schema.ts";
 import { bootstrapSchema } from "./bootstrap-schema.ts";
 import { encryptionSchema } from "./encryption-schema.ts";
 import {
@@ -156,7 +157,7 @@ const networkPolicy = Type.Object(
         description:
           "Left out: the policy doesn't restrict what nodes connect to. A list, also an " +
           "empty one: nodes reach each other, DNS, and what the list allows. Set it where " +
-          "another policy denies egress.",
+          "another policy denies egress. It has to allow the bucket of `spec.backup`.",
         max: 64,
       }),
     ),
@@ -246,6 +247,7 @@ export const specSchema = Type.Object(
     sharding: Type.Optional(shardingSchema),
     shardOf: Type.Optional(shardOfSchema),
     bootstrap: bootstrapSchema,
+    backup: Type.Optional(backupSchema),
     storage,
     resources,
     auth: authSchema,

@@ -1,6 +1,7 @@
 /** Schema of `status`, which the operator alone writes. */
 
 import Type, { type TInteger, type TString } from "typebox";
+import { backupStatusSchema, restoreStatusSchema } from "./backup-schema.ts";
 import { list, oneOf } from "./fields.ts";
 import { shardingStatusSchema } from "./sharding-schema.ts";
 import { tlsModes } from "./tls-schema.ts";
@@ -17,7 +18,15 @@ function time(description: string): TString {
   return Type.String({ description, format: "date-time", maxLength: 64 });
 }
 
-export const conditionTypes = ["Available", "Progressing", "Degraded", "Ready", "Stalled"] as const;
+export const conditionTypes = [
+  "Available",
+  "Progressing",
+  "Degraded",
+  "Ready",
+  "Stalled",
+  "Archiving",
+  "Restorable",
+] as const;
 export const memberRoles = ["leader", "voter", "learner"] as const;
 export const memberHealths = [
   "healthy",
@@ -38,7 +47,7 @@ export const conditionFields = {
 };
 
 const condition = Type.Object({
-  type: oneOf("Available, Progressing, Degraded, Ready or Stalled.", {
+  type: oneOf("Available, Progressing, Degraded, Ready, Stalled, Archiving or Restorable.", {
     values: conditionTypes,
   }),
   ...conditionFields,
@@ -139,7 +148,9 @@ export const statusSchema = Type.Object(
     ),
     conditions: Type.Optional(
       list(condition, {
-        description: "Available, Progressing, Degraded, Ready and Stalled.",
+        description:
+          "Available, Progressing, Degraded, Ready and Stalled. With `spec.backup`, also " +
+          "Archiving and Restorable.",
         max: 16,
         unique: "type",
       }),
@@ -159,6 +170,8 @@ export const statusSchema = Type.Object(
       ),
     ),
     sharding: Type.Optional(shardingStatusSchema),
+    backup: Type.Optional(backupStatusSchema),
+    restore: Type.Optional(restoreStatusSchema),
     tls: Type.Optional(tls),
     encryption: Type.Optional(encryption),
     currentVersion: Type.Optional(string("Version that every node runs.")),

@@ -18,6 +18,8 @@ export type ServiceSpec = KVClusterSpec["service"];
 export type SettingsSpec = NonNullable<KVClusterSpec["settings"]>;
 /** A piece of Kubernetes' API in a list by name. */
 export type NamedPiece = NonNullable<KVClusterSpec["podTemplate"]["volumeMounts"]>[number];
+export type BackupSpec = NonNullable<KVClusterSpec["backup"]>;
+export type ArchiveLocation = Pick<BackupSpec, "s3" | "persistentVolumeClaim">;
 export type RestoreSpec = NonNullable<KVClusterSpec["bootstrap"]["restore"]>;
 
 export type KVClusterStatus = NonNullable<KVCluster["status"]>;
@@ -29,6 +31,8 @@ export type EncryptionStatus = NonNullable<KVClusterStatus["encryption"]>;
 export type StorageMoveStatus = NonNullable<KVClusterStatus["storageMove"]>;
 export type ShardingStatus = NonNullable<KVClusterStatus["sharding"]>;
 export type ShardStatus = ShardingStatus["shards"][number];
+export type ArchiveStatus = NonNullable<KVClusterStatus["backup"]>;
+export type RestoreStatus = NonNullable<KVClusterStatus["restore"]>;
 export type TlsStatus = NonNullable<KVClusterStatus["tls"]>;
 export type TlsMode = TlsStatus["mode"];
 

@@ -4,7 +4,7 @@
  */
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
-import { durationMs } from "../plan/secrets/renewal.ts";
+import { durationMs } from "../time.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { childMetadata } from "./metadata.ts";
 import { certificateHosts, certificateSecretName } from "./tls.ts";

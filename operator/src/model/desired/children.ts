@@ -3,6 +3,7 @@
 import type { KubeObject } from "../kube-object.ts";
 import { childNames } from "../names.ts";
 import { isShard, namesOf } from "../store.ts";
+import { restoreTests } from "./archive/pods.ts";
 import { certificates } from "./certificate-resource.ts";
 import { buildAccessConfigMap } from "./config/access-config-map.ts";
 import { caConfigMaps } from "./config/ca-config-map.ts";
@@ -13,7 +14,7 @@ import { childMetadata } from "./metadata.ts";
 import { buildDashboard } from "./monitoring/dashboard.ts";
 import { buildPrometheusRule } from "./monitoring/prometheus-rule.ts";
 import { buildServiceMonitor } from "./monitoring/service-monitor.ts";
-import { buildNetworkPolicy } from "./network-policy.ts";
+import { archiveNetworkPolicies, buildNetworkPolicy } from "./network-policy.ts";
 import { buildPodDisruptionBudget } from "./pod-disruption-budget.ts";
 import { buildClientService, buildHeadlessService } from "./services.ts";
 import { buildStatefulSet } from "./stateful-set.ts";
@@ -33,8 +34,10 @@ export function desiredChildren(inputs: DesiredInputs): readonly KubeObject[] {
     buildHeadlessService(inputs),
     buildClientService(inputs),
     ...(inputs.cluster.spec.networkPolicy.enabled ? [buildNetworkPolicy(inputs)] : []),
+    ...archiveNetworkPolicies(inputs),
     buildPodDisruptionBudget(inputs),
     buildStatefulSet(inputs),
+    ...restoreTests(inputs),
     ...monitoringChildren(inputs),
   ];
   return children.map(withIntent);

@@ -6,7 +6,7 @@
 
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
-import { ports } from "../names.ts";
+import { ARCHIVE_LABEL, ports } from "../names.ts";
 import type { OperatorDefaults } from "../observed.ts";
 import { namesOf, storeLabels } from "../store.ts";
 import type { DesiredInputs } from "./inputs.ts";
@@ -70,4 +70,21 @@ export function buildNetworkPolicy({ cluster, defaults }: DesiredInputs): KubeOb
       ...(egress === null ? {} : { egress }),
     },
   };
+}
+
+/** The pods that restore or test an archive need the same way to the bucket as the nodes. */
+export function archiveNetworkPolicies({ cluster }: DesiredInputs): readonly KubeObject[] {
+  const { backup, bootstrap, networkPolicy } = cluster.spec;
+  const { enabled, egress } = networkPolicy;
+  if (!enabled || egress === undefined || (backup ?? bootstrap.restore?.archive) === undefined)
+    return [];
+  const podSelector = { matchLabels: { [ARCHIVE_LABEL]: cluster.metadata.name } };
+  return [
+    {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: childMetadata(cluster, namesOf(cluster).archiveNetworkPolicy),
+      spec: { podSelector, policyTypes: ["Egress"], egress: [{ ports: dnsPorts }, ...egress] },
+    },
+  ];
 }

@@ -9,6 +9,7 @@ import type { KubeObject, OwnerReference } from "../kube-object.ts";
 import {
   API_GROUP,
   API_VERSION,
+  archiveVolumes,
   childLabels,
   claimName,
   memberAddresses,
@@ -42,6 +43,7 @@ const unusedVolumes: readonly unknown[] = [
   "node-tls",
   "peer-tls",
   "peer-keys",
+  archiveVolumes.location,
 ];
 
 function isUsed({ name }: JsonObject): boolean {
@@ -132,7 +134,7 @@ export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): Ku
     command: "restore",
     args: [...args, ...shardArguments(cluster), "--if-blank"],
     source: volume,
-    target: claimName(name, 0, cluster.status?.volumeGeneration),
+    target: claimVolume(claimName(name, 0, cluster.status?.volumeGeneration)),
     spec: {
       // Makes backups readable that another user has written.
       securityContext: { ...podSecurityContext(cluster), fsGroupChangePolicy: "Always" },
@@ -141,17 +143,27 @@ export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): Ku
   });
 }
 
-/** They are the same for all shards, and name every possible one: the backup has the number. */
-function shardArguments(cluster: KVCluster): readonly string[] {
-  if (shardNumberOf(cluster) === null) return [];
-  const { namespace, creationTimestamp } = cluster.metadata;
+export function claimVolume(name: string): JsonObject {
+  return { persistentVolumeClaim: { claimName: name } };
+}
+
+/** The value of `--shards`. It names every possible shard: the backup has the number. */
+export function firstMembers(cluster: KVCluster): string | undefined {
+  if (shardNumberOf(cluster) === null) return undefined;
+  const { namespace } = cluster.metadata;
   const members = Array.from({ length: SHARDS_MAX }, (_, number) => {
     const name = shardName(storeOf(cluster).name, number);
     const pod = podName(name, 0);
     return `${pod}=${memberAddresses({ namespace, name }, pod, "http").peerAddress}`;
   });
-  const time = cluster.spec.shardOf?.restoreTime ?? creationTimestamp;
-  return ["--shards", members.join(), "--restore-time", time];
+  return members.join();
+}
+
+/** They are the same for all shards. */
+function shardArguments(cluster: KVCluster): readonly string[] {
+  const members = firstMembers(cluster);
+  const time = cluster.spec.shardOf?.restoreTime ?? cluster.metadata.creationTimestamp;
+  return members === undefined ? [] : ["--shards", members, "--restore-time", time];
 }
 
 interface VolumeJob {
@@ -192,7 +204,7 @@ export function buildSalvagePod(
     ...readingVolume(job),
     command: "restore",
     args: ["--salvage", sourceDirectory, "--if-blank"],
-    target: claimName(inputs.cluster.metadata.name, 0, job.generation),
+    target: claimVolume(claimName(inputs.cluster.metadata.name, 0, job.generation)),
   });
 }
 
@@ -217,33 +229,39 @@ function keyServiceContainers(cluster: KVCluster): readonly JsonObject[] {
     .map((container) => withCurrentVolume(cluster, container));
 }
 
-interface ToolPod {
+export interface ToolPod {
   readonly name: string;
   readonly annotations?: Readonly<Record<string, string>>;
-  /** Of `snapshot-tool`. */
-  readonly command: "restore" | "salvage";
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Default: `snapshot-tool`. */
+  readonly tool?: "backup-tool";
+  readonly command: "restore" | "salvage" | "plan" | "test";
   readonly args: readonly string[];
   /** The volume that is mounted read-only at `paths.backup`. */
   readonly source: JsonObject | null;
-  /** The claim that it writes the first node's data to. Null: it only reads. */
-  readonly target: string | null;
+  /** The volume that takes the place of the node's data volume. Null: it only reads. */
+  readonly target: JsonObject | null;
+  /** In addition to those of a node. */
+  readonly volumes?: readonly JsonObject[];
+  readonly mounts?: readonly JsonObject[];
+  readonly readinessProbe?: JsonObject;
   /** Further fields of the pod's spec. */
   readonly spec?: JsonObject;
 }
 
 /** Its result, or the reason why it failed, is the container's termination message. */
-function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
+export function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   const { cluster } = inputs;
   const { name } = cluster.metadata;
-  const { source, target } = pod;
+  const { source, target, readinessProbe, tool = "snapshot-tool" } = pod;
   const resultFile = "/dev/termination-log";
-  const data = { name: dataVolumeName(cluster), persistentVolumeClaim: { claimName: target } };
+  const data = { name: dataVolumeName(cluster), ...target };
   const needsKeyService = target !== null && cluster.spec.encryption.keyServiceSocket !== undefined;
   const initContainers = needsKeyService ? keyServiceContainers(cluster) : [];
   const container = {
     name: RESTORE_CONTAINER,
     ...baseContainer(inputs, [{ name: NAME_VARIABLE, value: podName(name, 0) }]),
-    command: ["node", "/app/node/dist/snapshot-tool.js", pod.command],
+    command: ["node", `/app/node/dist/${tool}.js`, pod.command],
     args: [
       ...pod.args,
       ...(needsKeyService ? ["--wait-for-key-service"] : []),
@@ -251,11 +269,13 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
     ],
     terminationMessagePath: resultFile,
     terminationMessagePolicy: "FallbackToLogsOnError",
+    ...(readinessProbe && { readinessProbe }),
     volumeMounts: [
       ...(target === null ? [] : volumeMounts(inputs).filter(isUsed)),
       ...(source === null
         ? []
         : [{ name: SOURCE_VOLUME, mountPath: paths.backup, readOnly: true }]),
+      ...(pod.mounts ?? []),
     ],
   };
   const { labels } = cluster.spec.podTemplate;
@@ -264,7 +284,7 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   return withIntent({
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { ...metadata, labels: { ...labels, ...restorePodLabels(name) } },
+    metadata: { ...metadata, labels: { ...labels, ...pod.labels, ...restorePodLabels(name) } },
     spec: {
       ...basePodSpec(cluster),
       restartPolicy: "Never",
@@ -274,6 +294,7 @@ function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
       volumes: [
         ...(target === null ? [] : [data, ...volumes(inputs).filter(isUsed)]),
         ...(source === null ? [] : [{ name: SOURCE_VOLUME, ...source }]),
+        ...(pod.volumes ?? []),
       ],
     },
   });

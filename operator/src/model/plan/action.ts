@@ -36,6 +36,13 @@ export type KubeAction =
   | { readonly type: "updatePassword"; readonly user: string }
   /** Sets a pod's `ACCESS_ANNOTATION`. */
   | { readonly type: "refreshAccess"; readonly pod: string; readonly mark: string }
+  /** Sets the `PLAN_ANNOTATION` of a standby's pod. */
+  | {
+      readonly type: "promoteFollower";
+      readonly pod: string;
+      readonly uid: string;
+      readonly plan: string;
+    }
   /** Adds a key to the key ring and makes it the active one, unless `activeKey` isn't any more. */
   | { readonly type: "rotateKey"; readonly secret: string; readonly activeKey: string }
   /** Deletes keys that nothing needs, unless `activeKey` isn't the active one any more. */

@@ -129,8 +129,11 @@ function withoutStaleRevision(facts: Facts, isChanging: boolean): Facts {
 function requeueOf(actions: readonly Action[], status: Plan["status"]): number {
   if (actions.length > 0) return requeueMs.acted;
   if (conditionOf(status, "Progressing")?.status === "True") return requeueMs.waiting;
+  if (conditionOf(status, "Available")?.reason === "Standby") return requeueMs.settled;
   if (conditionOf(status, "Available")?.status !== "True") return requeueMs.waiting;
   if (status.sharding?.move !== undefined) return requeueMs.waiting;
   if (conditionOf(status, "Degraded")?.status === "True") return requeueMs.degraded;
+  const backup = [conditionOf(status, "Archiving"), conditionOf(status, "Restorable")];
+  if (backup.some((one) => one !== null && one.status !== "True")) return requeueMs.degraded;
   return requeueMs.settled;
 }

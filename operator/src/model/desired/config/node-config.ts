@@ -4,10 +4,12 @@
  */
 
 import { KEY_BYTES_MAX_MAX } from "../../api/settings-schema.ts";
-import type { IssuerSpec, KVCluster, SettingsSpec } from "../../api/types.ts";
+import type { BackupSpec, IssuerSpec, KVCluster, SettingsSpec } from "../../api/types.ts";
 import { ADMIN_ISSUER, paths, ports } from "../../names.ts";
 import type { IssuerView } from "../../observed.ts";
 import { shardNumberOf, storeOf } from "../../store.ts";
+import { durationMs } from "../../time.ts";
+import { archiveUrl } from "../archive/location.ts";
 import type { JsonObject } from "../json.ts";
 
 /** A node finishes what is in flight for so long at SIGTERM, ms; the pod's grace holds it. */
@@ -88,9 +90,22 @@ function limitsOf({ limits }: SettingsSpec): JsonObject {
   return { limits: { ...limits, bodyBytesMax: Math.max(BODY_BYTES_DEFAULT, longestPut) } };
 }
 
+function backupSettings(backup: BackupSpec): JsonObject {
+  const { interval, full, retention, recoveryKeys } = backup;
+  return {
+    url: archiveUrl(backup),
+    intervalMs: durationMs(interval),
+    fullSchedule: full.schedule,
+    timeZone: full.timeZone,
+    retentionMs: durationMs(retention.period),
+    fullBackupsMin: retention.fullBackupsMin,
+    recoveryKeys,
+  };
+}
+
 /** Settings by name, as the node's configuration file nests them. What isn't set is left out. */
 export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
-  const { raft, auth, encryption, logLevel, settings = {} } = cluster.spec;
+  const { raft, auth, encryption, logLevel, backup, settings = {} } = cluster.spec;
   const { storage, compaction, audit } = settings;
   const shard = shardNumberOf(cluster);
   return {
@@ -99,6 +114,7 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
     ...(storage === undefined ? {} : { storage }),
     ...(compaction === undefined ? {} : { compaction }),
     ...(audit === undefined ? {} : { audit }),
+    ...(backup === undefined ? {} : { backup: backupSettings(backup) }),
     dataDir: paths.dataDir,
     logLevel,
     keyRingFile: paths.keyRing,

@@ -9,6 +9,7 @@ import {
   TLS_VOLUME,
 } from "../../names.ts";
 import { namesOf } from "../../store.ts";
+import { locationMounts, locationVolumes } from "../archive/location.ts";
 import { issuerFile } from "../config/node-config.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { isJsonObject, type JsonObject } from "../json.ts";
@@ -88,6 +89,7 @@ export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
     ...(hasTls(cluster) ? [secret(TLS_VOLUME, certificateSecretName(cluster), ...tlsFiles)] : []),
     ...peerTlsVolumes(cluster),
     ...issuerVolumes(cluster),
+    ...locationVolumes(cluster.spec.backup),
     ...(cluster.spec.podTemplate.volumes ?? []),
   ];
 }
@@ -141,6 +143,7 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
     readOnly(PEER_TLS_NAME, paths.peerTls),
     peerKeyMount,
     ...(issuerVolumes(cluster).length > 0 ? [readOnly("issuers", paths.issuers)] : []),
+    ...locationMounts(cluster.spec.backup),
     ...(cluster.spec.podTemplate.volumeMounts ?? [])
       .filter((mount) => !hidesOwn(mount))
       .map((mount) => toCurrentVolume(cluster, mount)),

@@ -18,10 +18,12 @@ import type { Observed, ObservedClaim, OperatorDefaults } from "../../observed.t
 import { compareQuantities } from "../../quantity.ts";
 import { isShard, namesOf, storeOf } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
+import { withUsableBackup } from "../archive/report.ts";
 import { findObjectProblems, whyUnroutable } from "../facts/object-health.ts";
 import { restartedAtOf } from "../facts/recreation.ts";
 import { planRecovery } from "../recovery/objects.ts";
-import { planRestore, type RestoreState } from "../recovery/restore-backup.ts";
+import { planRestore } from "../recovery/restore-backup.ts";
+import type { RestoreState } from "../recovery/restore-state.ts";
 import type { Recovery } from "../recovery/state.ts";
 import { currentGeneration } from "../recovery/volume-generation.ts";
 import { certManagerErrors, planCertificates } from "../secrets/certificates.ts";
@@ -82,7 +84,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   // The nodes start when the first one has the backup's data.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
-  const desired = desiredChildren(inputs)
+  const desired = desiredChildren({ ...inputs, cluster: withUsableBackup(observed, cluster) })
     .filter(isWanted)
     .map((object) => keepIdentity(observed, object));
   const foreign = foreignChildren(observed, desired).map(
@@ -229,6 +231,8 @@ function optionalChildren({ cluster, capabilities }: Observed): readonly string[
   const names = namesOf(cluster);
   return [
     `NetworkPolicy/${names.networkPolicy}`,
+    `NetworkPolicy/${names.archiveNetworkPolicy}`,
+    `CronJob/${names.restoreTest}`,
     `ConfigMap/${names.dashboard}`,
     ...(capabilities.serviceMonitor ? [`ServiceMonitor/${names.serviceMonitor}`] : []),
     ...(capabilities.prometheusRule ? [`PrometheusRule/${names.prometheusRule}`] : []),

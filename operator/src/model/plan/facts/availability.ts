@@ -47,13 +47,19 @@ export function whyWritesAreRejected(facts: Facts): string | null {
 
 const REJECTS_ALL: ReadonlySet<string> = new Set<Alarm["code"]>(["DISK_FULL", "AUDIT_LOG_BLOCKED"]);
 
-/** The alarms of all nodes, full disks first. */
+const ALARM_REASONS: Readonly<Partial<Record<Alarm["code"], Problem["reason"]>>> = {
+  DISK_FULL: "DiskFull",
+  // It is deliberate, so the cluster stays Available, and the operator keeps maintaining it.
+  DEMOTED: "Demoted",
+};
+
+/** The alarms of all nodes: a demotion first, then full disks. */
 export function findAlarms(facts: Facts): readonly Problem[] {
   const stall = whyWritesAreRejected(facts) === null ? {} : { stallsAfterMs: stallsAfterMs.slow };
   const problems = facts.instances.flatMap((instance) =>
     alarmsOf(instance).map(
       (alarm): Problem => ({
-        reason: alarm.code === "DISK_FULL" ? "DiskFull" : "WritesFailing",
+        reason: ALARM_REASONS[alarm.code] ?? "WritesFailing",
         message: describeAlarm(instance.name, alarm),
         ...stall,
       }),

@@ -3,11 +3,12 @@
  * claim and node of each ordinal. Steps and conditions read these instead of `Observed`.
  */
 
-import type { ClusterStatus } from "@kvcluster/protocol";
+import type { BackupStatus, ClusterStatus } from "@kvcluster/protocol";
 import type {
   EncryptionStatus,
   KVCluster,
   KVClusterSpec,
+  RestoreStatus,
   Retention,
   StorageMoveStatus,
   TlsStatus,
@@ -20,9 +21,12 @@ import type {
   ObservedStatefulSet,
   RejectedPod,
 } from "../../observed.ts";
+import { backupReportOf, whyBackupIsUnusable } from "../archive/report.ts";
+import { restoreStatusOf } from "../archive/restore.ts";
 import { appliedRetention } from "../children/ownership.ts";
 import { replicasOf, wantedReplicas } from "../children/replicas.ts";
-import { type RestoreState, restoreStateOf } from "../recovery/restore-backup.ts";
+import { restoreStateOf } from "../recovery/restore-backup.ts";
+import type { RestoreState } from "../recovery/restore-state.ts";
 import { type Recovery, recoveryOf } from "../recovery/state.ts";
 import { tlsStatusOf } from "../secrets/certificates.ts";
 import { encryptionStatusOf } from "../secrets/key-rotation.ts";
@@ -83,6 +87,11 @@ export interface Facts {
   readonly encryption: EncryptionStatus | undefined;
   readonly restore: RestoreState | null;
   readonly restorePod: ObservedRestorePod | null;
+  readonly restoreStatus: RestoreStatus | undefined;
+  /** What the store reports about its archive. Null: unknown. */
+  readonly backup: BackupStatus | null;
+  /** Why the nodes run without `spec.backup`. */
+  readonly backupError: string | null;
   readonly recovery: Recovery | null;
   /** Why `spec.paused` is in effect. Null: it isn't. */
   readonly whyPaused: string | null;
@@ -104,6 +113,7 @@ export function factsOf(observed: Observed): Facts {
   const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);
   const wanted = wantedReplicas(observed, store) + extraMembers(cluster, storageMove);
+  const restore = restoreStateOf(observed, store.clusterId);
   const pause = whyPaused(observed);
   return {
     cluster,
@@ -129,7 +139,10 @@ export function factsOf(observed: Observed): Facts {
     storageMove,
     tls: tlsStatusOf(observed),
     encryption: encryptionStatusOf(observed),
-    restore: restoreStateOf(observed, store.clusterId),
+    restore,
+    restoreStatus: restoreStatusOf(observed, restore),
+    backup: backupReportOf(observed),
+    backupError: whyBackupIsUnusable(observed),
     restorePod: observed.restorePod,
     recovery,
   };

@@ -4,33 +4,33 @@
  * StatefulSet, and no volume claim except its own.
  */
 
+import { archiveRestoreOf } from "../../desired/archive/location.ts";
 import type { DesiredInputs } from "../../desired/inputs.ts";
 import { buildRestoreClaim, buildRestorePod } from "../../desired/restore.ts";
-import type { KubeObject } from "../../kube-object.ts";
-import { INTENT_ANNOTATION, restorePodName } from "../../names.ts";
+import { restorePodName } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import type { KubeAction } from "../action.ts";
+import { create, planArchiveObjects, syncPod } from "../archive/objects.ts";
+import { archiveStateOf } from "../archive/restore.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
 import { startErrors } from "../secrets/secrets.ts";
-
-export type RestoreState =
-  /** Claim and pod are made, or there already. */
-  | { readonly type: "running"; readonly why: string }
-  /** It can't begin yet. */
-  | { readonly type: "waiting"; readonly why: string }
-  /** The backup was rejected, or can't be read. */
-  | { readonly type: "failed"; readonly why: string }
-  /** A person has to decide. */
-  | { readonly type: "blocked"; readonly why: string };
+import type { RestoreState } from "./restore-state.ts";
 
 /**
  * null: no backup is to be restored, or there is a store.
  * @param clusterId of the store; null while there is none
  */
 export function restoreStateOf(observed: Observed, clusterId: string | null): RestoreState | null {
-  const { cluster, statefulSet, claims } = observed;
-  if (cluster.spec.bootstrap.restore === undefined) return null;
-  if (clusterId !== null || statefulSet !== null) return null;
+  const { cluster, statefulSet, claims, restorePod } = observed;
+  if (clusterId !== null) return null;
+  const archive = archiveRestoreOf(cluster);
+  if (archive !== null) return archiveStateOf(observed, archive);
+  if (statefulSet !== null) return null;
+  if (cluster.spec.bootstrap.restore === undefined) {
+    // A standby's pod never ends by itself, and it has the first node's volume.
+    const why = "the spec no longer asks for a restore: deleting its pod";
+    return restorePod === null ? null : { type: "running", why, work: {} };
+  }
   const others = claims.filter((claim) => claim.isForRestore !== true || isBeingDeleted(claim));
   const names = others.map(({ name }) => name).join(", ");
   if (others.some((claim) => !isBeingDeleted(claim))) {
@@ -70,29 +70,15 @@ export function planRestore(
   observed: Observed,
   { inputs, state }: RestoreWants,
 ): readonly KubeAction[] {
-  const { cluster, claims, restorePod } = observed;
+  const { cluster, claims, restorePod, planPod = null, now } = observed;
   const { bootstrap, replicas } = cluster.spec;
-  const remove = (why: string): readonly KubeAction[] =>
-    restorePod === null || restorePod.isLeaving
-      ? []
-      : [{ type: "deletePod", pod: restorePod.name, uid: restorePod.uid, force: false, why }];
-  // As long as the pod exists, its claims can't be deleted. Its result must be recorded before.
-  if (cluster.status?.clusterId !== undefined) return remove("the store exists");
+  if (state?.work !== undefined) return planArchiveObjects(observed, inputs, state.work);
+  // As long as a pod exists, its claims can't be deleted. Its result must be recorded before.
+  if (cluster.status?.clusterId !== undefined) {
+    return [planPod, restorePod].flatMap((pod) => syncPod(pod, null, now));
+  }
   if (state?.type !== "running" && state?.type !== "failed") return [];
   if (bootstrap.restore === undefined || replicas === 0) return [];
-  const pod = buildRestorePod(inputs, bootstrap.restore);
   const newClaim = claims.length > 0 ? [] : [create(buildRestoreClaim(inputs))];
-  if (restorePod === null) return [...newClaim, create(pod)];
-  if (restorePod.outcome.type === "disrupted") return remove("it was evicted");
-  const isCurrent = restorePod.intent === pod.metadata.annotations?.[INTENT_ANNOTATION];
-  return isCurrent ? newClaim : remove("the spec has changed");
-}
-
-function create(object: KubeObject): KubeAction {
-  return {
-    type: "apply",
-    object,
-    isNew: true,
-    why: "created",
-  };
+  return [...newClaim, ...syncPod(restorePod, buildRestorePod(inputs, bootstrap.restore), now)];
 }

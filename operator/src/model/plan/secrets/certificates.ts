@@ -13,9 +13,9 @@ import {
 } from "../../desired/tls.ts";
 import type { Observed } from "../../observed.ts";
 import { isShard, namesOf } from "../../store.ts";
-import { formatTime } from "../../time.ts";
+import { durationMs, formatTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
-import { durationMs, type Lifetime, planRenewal, type RenewalWants } from "./renewal.ts";
+import { type Lifetime, planRenewal, type RenewalWants } from "./renewal.ts";
 
 /** What the operator issues for a cluster. */
 export function renewalWants(cluster: KVCluster, now: number): RenewalWants {

@@ -1,6 +1,8 @@
 /** The operator's part in a rotation of encryption keys, from the first key to its deletion. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { BackupStatus } from "@kvcluster/protocol";
+import { backupReport } from "../../../../testing/model/archive.ts";
 import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/scene.ts";
 import type { KVClusterSpec, KVClusterStatus } from "../../api/types.ts";
 import type { Observed, ObservedKeyRing, ReportedKeys } from "../../observed.ts";
@@ -25,6 +27,8 @@ interface Given {
   readonly reported?: ReportedKeys | null;
   readonly status?: KVClusterStatus["encryption"];
   readonly hours?: number;
+  readonly backup?: BackupStatus | null;
+  readonly lineage?: KVClusterStatus;
 }
 
 function observedWith({
@@ -33,6 +37,8 @@ function observedWith({
   reported,
   status,
   hours = 0,
+  backup = backupReport({ isEnabled: false, isListed: false }),
+  lineage,
 }: Given): Observed {
   const keyRing = { ...first, ...ring };
   const settled = {
@@ -42,13 +48,13 @@ function observedWith({
   const known = { clusterId: CLUSTER_ID, ...(status === undefined ? {} : { encryption: status }) };
   const observed = observe({
     spec: { encryption: spec },
-    status: known,
+    status: { ...known, ...lineage },
     secretChanges: { "demo-keyring": { keyRing } },
   });
   const [leader, ...others] = observed.nodes;
   assert.ok(leader?.type === "responded");
   const keys = reported === undefined ? settled : reported;
-  const leading = keys === null ? leader : { ...leader, keys };
+  const leading = keys === null ? leader : { ...leader, keys, ...(backup && { backup }) };
   return { ...observed, now: NOW + hours * HOUR, nodes: [leading, ...others] };
 }
 
@@ -164,4 +170,20 @@ test("a key ring that was replaced by an older one is an error before a node res
   assert.match(keyRingErrors(observedWith(wrapped)).join(), /set spec.encryption.keyServiceSocket/);
   const keyServiceSocket = "/run/kms/socket";
   assert.deepEqual(keyRingErrors(observedWith({ ...wrapped, spec: { keyServiceSocket } })), []);
+});
+
+test("a key that the archive may need is kept, and the next rotation still happens", () => {
+  const olderKeys = ["k1", "k2"].map((id) => ({ id, unneededSince: at(0) }));
+  const status = { ...since, activeKey: "k3", olderKeys };
+  const due = { ring: { active: "k3", keys: ["k1", "k2", "k3"] }, status, hours: 10 };
+  const needsOne = backupReport({}, { keysNeeded: ["k2"] });
+  assert.deepEqual(actionsFor({ ...due, backup: needsOne }), ["delete k1"]);
+  for (const given of [
+    { backup: null },
+    { backup: backupReport({}, { isListed: false }) },
+    { backup: backupReport({ keysNeeded: ["k1"] }, { keysNeeded: ["k2"], isEnabled: false }) },
+    { backup: backupReport({ hasKeyRecovery: false }), lineage: { recoveredFrom: "old" } },
+  ]) {
+    assert.deepEqual(actionsFor({ ...due, ...given }), ["rotateKey"]);
+  }
 });

@@ -7,10 +7,10 @@
 import type { EncryptionStatus } from "../../api/types.ts";
 import { keyRingSecretName } from "../../desired/pod/volumes.ts";
 import type { Observed, ObservedKeyRing, ReportedKeys } from "../../observed.ts";
-import { formatTime, parseTime } from "../../time.ts";
+import { durationMs, formatTime, parseTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
+import { mayArchiveNeed } from "../archive/report.ts";
 import { storeViewsOf } from "../facts/store-views.ts";
-import { durationMs } from "./renewal.ts";
 
 /** Nodes accept 256 keys. The rest is reserved for manual rotations. */
 export const RING_KEYS_MAX = 200;
@@ -81,8 +81,9 @@ export function planKeyRotation(observed: Observed): readonly KubeAction[] {
   const isSettled = status.olderKeys.every(({ id }) => isUnneeded(reported, ring, id));
   if (!isSettled || reported?.sealingKey !== ring.active) return [];
   const change = { secret: keyRingSecretName(cluster), activeKey: ring.active };
-  const old = status.olderKeys.filter(({ unneededSince }) =>
-    isDue(unneededSince, deleteOldKeysAfter, now),
+  const old = status.olderKeys.filter(
+    ({ id, unneededSince }) =>
+      isDue(unneededSince, deleteOldKeysAfter, now) && !mayArchiveNeed(observed, id),
   );
   if (old.length > 0) return [{ type: "deleteKeys", ...change, keys: old.map(({ id }) => id) }];
   const isBelowLimit = ring.keys.length < RING_KEYS_MAX;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ObservedCa, ObservedCertificates } from "../../observed.ts";
-import { durationMs, planRenewal, type RenewalWants } from "./renewal.ts";
+import { durationMs } from "../../time.ts";
+import { planRenewal, type RenewalWants } from "./renewal.ts";
 
 const DAY = 86_400_000;
 const lifetimeMs = durationMs("2160h");

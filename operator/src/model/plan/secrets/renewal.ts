@@ -22,12 +22,6 @@ const DELIVERY_MS_MAX = 180_000;
 const BACKDATED_MS_MAX = 86_400_000;
 const BACKDATED_PART = 1 / 10;
 
-/** `2160h` or `5m`, as the schema allows them, in ms. */
-export function durationMs(text: string): number {
-  const minutes = Number.parseInt(text, 10) * (text.endsWith("h") ? 60 : 1);
-  return minutes * 60_000;
-}
-
 function lifetimeFrom(now: number, ms: number): Lifetime {
   return {
     notBefore: now - Math.min(BACKDATED_MS_MAX, ms * BACKDATED_PART),

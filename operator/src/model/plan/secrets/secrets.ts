@@ -78,8 +78,7 @@ function holdsData({ cluster, claims }: Observed): boolean {
  * taken; a backup needs the one that it was made with.
  */
 function isIrreplaceable(observed: Observed, contents: Contents | null): boolean {
-  const isRestored = observed.cluster.spec.bootstrap.restore !== undefined;
-  if (contents === "keyRing") return isRestored || holdsData(observed);
+  if (contents === "keyRing") return beginsWithFile(observed.cluster) || holdsData(observed);
   return contents === "peerSecret" && holdsData(observed);
 }
 
@@ -87,8 +86,13 @@ function isUnmanaged({ unmanaged }: Observed, name: string): boolean {
   return unmanaged.has(`Secret/${name}`);
 }
 
-function isToBeRestored({ spec, status }: KVCluster): boolean {
-  return spec.bootstrap.restore !== undefined && status?.clusterId === undefined;
+/** An archive brings its own keys, so its store can have a new key ring. */
+function beginsWithFile({ spec: { bootstrap } }: KVCluster): boolean {
+  return bootstrap.restore !== undefined && bootstrap.restore.archive === undefined;
+}
+
+function isToBeRestored(cluster: KVCluster): boolean {
+  return beginsWithFile(cluster) && cluster.status?.clusterId === undefined;
 }
 
 export function planSecrets(observed: Observed): readonly KubeAction[] {

@@ -3,6 +3,7 @@
  * once all shards before it have settled with that spec, so a bad one stops at the first.
  */
 import type { KVCluster, KVClusterSpec } from "../../api/types.ts";
+import { restoreSpecOf } from "../../desired/archive/location.ts";
 import { buildShard, givenSpec, isEdited, shardSpec, waitingSpec } from "../../desired/shard.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
 import { API_GROUP, API_VERSION } from "../../names.ts";
@@ -45,7 +46,8 @@ function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly 
   const { cluster: live, name, conflict } = shard;
   if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
   // Without the map, a shard that looks new may be one that the store has.
-  const mayStart = hasTurn && parent.sharding.map !== null && isAnnounced(parent, shard);
+  const isDue = (hasTurn && parent.sharding.map !== null) || isFollower(parent, shard);
+  const mayStart = isDue && isAnnounced(parent, shard);
   if (live === null && !isJoined(shard) && !mayStart) return [];
   const wanted = wantedSpec(parent, shard);
   const given = live === null ? null : givenSpec(live);
@@ -56,6 +58,11 @@ function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly 
   if (live !== null && canonicalJson(spec) === canonicalJson(given) && !isEdited(live)) return [];
   const object = buildShard(parent.facts.cluster, name, spec);
   return [{ type: "writeShard", object, uid: live?.metadata.uid ?? null }];
+}
+
+/** The shards of a standby exist before shard 0 has a map. */
+function isFollower({ facts, sharding }: Parent, { number }: ShardFact): boolean {
+  return facts.restore?.work?.isFollowing === true && sharding.unrestored.includes(number);
 }
 
 /** While the status has the former shard of its number, a new one would be removed, too. */
@@ -80,7 +87,12 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   const { name, uid, creationTimestamp } = cluster.metadata;
   const { number, cluster: live } = shard;
   const restartedAt = restartedAtOf(facts);
-  const fromBackup = sharding.unrestored.includes(number) ? cluster.spec.bootstrap : {};
+  const restore = restoreSpecOf(cluster);
+  // Until shard 0 is restored, another plan may still include this shard.
+  const isUndecided =
+    cluster.status?.clusterId === undefined && live?.spec.bootstrap.restore?.archive !== undefined;
+  const isUnrestored = isUndecided || sharding.unrestored.includes(number);
+  const fromBackup = restore !== undefined && isUnrestored ? { restore } : {};
   // The field is immutable once the shard has an ID.
   const bootstrap = live?.status?.clusterId === undefined ? fromBackup : live.spec.bootstrap;
   const shardOf = {

@@ -4,6 +4,7 @@
  */
 import type { ShardsResponse } from "@kvcluster/protocol";
 import type { KVCluster, ShardStatus } from "../../api/types.ts";
+import { restoreSpecOf } from "../../desired/archive/location.ts";
 import { isEdited } from "../../desired/shard.ts";
 import type { KubeObject } from "../../kube-object.ts";
 import { SHARDS_MAX, shardName } from "../../names.ts";
@@ -89,9 +90,12 @@ function wantedShards({ spec }: KVCluster): number {
 }
 
 function unrestoredBefore(observed: Observed): readonly number[] {
-  const { spec, status } = observed.cluster;
-  if (spec.bootstrap.restore === undefined || inheritedStatus(observed) !== null) return [];
-  return status?.clusterId === undefined ? NUMBERS : (status.sharding?.unrestored ?? []);
+  const { status } = observed.cluster;
+  const restore = restoreSpecOf(observed.cluster);
+  if (restore === undefined || inheritedStatus(observed) !== null) return [];
+  if (status?.clusterId !== undefined) return status.sharding?.unrestored ?? [];
+  const count = restore.archive === undefined ? SHARDS_MAX : (status?.restore?.shards ?? 0);
+  return NUMBERS.filter((number) => number < count);
 }
 
 interface Maps {

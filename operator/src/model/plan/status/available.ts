@@ -34,6 +34,7 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   if (conflictingIds.length > 0) {
     return unavailable("ForeignData", `nodes belong to clusters ${conflictingIds.join(" and ")}`);
   }
+  if (restore?.type === "standby") return unavailable("Standby", restore.why);
   if (clusterId === null) {
     const message = restore?.why ?? "the store is bootstrapped once every node responds";
     return unavailable("NotBootstrapped", message);

@@ -1,5 +1,6 @@
 /** The condition Degraded: all problems, even if the store serves. The worst gives the reason. */
 import { storeOf } from "../../store.ts";
+import { findStandbyProblems } from "../archive/status.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { findAlarms, isNodeReady } from "../facts/availability.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
@@ -61,6 +62,7 @@ export function findProblems(facts: Facts, sources: DegradedSources): readonly P
     ...(reason === "QuorumLost" ? [{ reason, message }] : []),
     ...errors,
     ...findBlocked(outcome),
+    ...findStandbyProblems(facts),
     ...findIncompatible(facts),
     ...findDeletedClaims(facts),
     ...findSickMembers(facts),

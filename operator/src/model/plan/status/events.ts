@@ -5,6 +5,7 @@
 
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import type { EventIntent } from "../action.ts";
+import { backupEvents } from "../archive/status.ts";
 import type { Facts } from "../facts/facts.ts";
 import { recoveryEvents } from "../recovery/report.ts";
 import { shardEvents } from "../sharding/conditions.ts";
@@ -23,6 +24,7 @@ export function statusEventsOf(
   return [
     ...specEvents(facts),
     ...restoreEvents(facts, before),
+    ...backupEvents(facts, status),
     ...recoveryEvents(facts),
     ...(facts.leaderView === null ? [] : membershipEvents(facts, before, status)),
     ...availabilityEvents(before, status),
@@ -139,6 +141,7 @@ const DEGRADED_EVENTS: readonly EventReason[] = [
   "MemberIncompatible",
   "MemberLost",
   "PodFailing",
+  "Demoted",
   "DiskFull",
   "WritesFailing",
   "VolumeFailing",

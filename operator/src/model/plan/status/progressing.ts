@@ -33,6 +33,7 @@ function findProgress(facts: Facts, { available, outcome, children }: DegradedSo
     };
   }
   if (spec.replicas === 0) return findHibernation(facts);
+  if (available.reason === "Standby") return { ...available, reason: "Standby" };
   if (act !== null) return { status: "True", reason: act.reason, message: act.message };
   if (isBeyondRepair(available)) {
     return { status: "False", reason: "RecoveryRequired", message: available.message };

@@ -13,6 +13,7 @@ export const conditionReasons = {
     "NoLeader",
     "StoreUnreachable",
     "NotBootstrapped",
+    "Standby",
     "WaitingForNodes",
     "Hibernated",
     "Recovering",
@@ -24,6 +25,7 @@ export const conditionReasons = {
     "Paused",
     "Hibernated",
     "Restoring",
+    "Standby",
     "Recovering",
     "RestoreFailed",
     "Bootstrapping",
@@ -59,6 +61,8 @@ export const conditionReasons = {
     "RollFailing",
     "PodFailing",
     "MemberUnhealthy",
+    "StandbyBehind",
+    "Demoted",
     "DiskFull",
     "WritesFailing",
     "VolumeFailing",
@@ -68,16 +72,40 @@ export const conditionReasons = {
     // The reconciler's, for an action that failed for good.
     "ActionFailed",
   ],
+  Archiving: [
+    "UpToDate",
+    "RetentionFailing",
+    "Starting",
+    "Misconfigured",
+    "UploadsFailing",
+    "Lagging",
+    "NotReported",
+  ],
+  Restorable: [
+    "Tested",
+    "Untested",
+    "NoKeyRecovery",
+    "FullBackupNeeded",
+    "TestFailed",
+    "NotReported",
+  ],
 } as const;
 
 export type AvailableReason = (typeof conditionReasons.Available)[number];
 export type ProgressingReason = (typeof conditionReasons.Progressing)[number];
+export type ArchivingReason = (typeof conditionReasons.Archiving)[number];
+export type RestorableReason = (typeof conditionReasons.Restorable)[number];
 export type DegradedReason = (typeof conditionReasons.Degraded)[number];
 
 /** Reasons of Events. `type` is fixed with the reason. */
 export const eventReasons = {
   Restoring: "Normal",
   Restored: "Normal",
+  RestoreSkipped: "Warning",
+  Promoted: "Normal",
+  PromotionForced: "Warning",
+  Demoted: "Warning",
+  BackupAtRisk: "Warning",
   Recovering: "Warning",
   Recovered: "Normal",
   RestoreFailed: "Warning",

@@ -133,16 +133,16 @@ const degraded: Readonly<Record<string, Scene>> = {
 
 /** tests/simulation/operator/recovery.test.ts covers it. */
 const RECOVERING = "Recovering";
-/** tests/simulation/operator/shards.test.ts has their causes. */
-const ofShards = {
-  available: ["ShardUnavailable"],
-  progressing: ["Resharding", "UpdatingShards"],
-  degraded: ["ShardDegraded", "ReshardingBlocked"],
+/** The tests of shards and of archives have their causes. */
+const ofFeatures = {
+  available: ["ShardUnavailable", "Standby"],
+  progressing: ["Resharding", "UpdatingShards", "Standby"],
+  degraded: ["ShardDegraded", "ReshardingBlocked", "StandbyBehind", "Demoted"],
 };
 
 test("each reason of Available has its cause", () => {
   assert.deepEqual(
-    [...Object.keys(available), ...ofShards.available, RECOVERING].sort(),
+    [...Object.keys(available), ...ofFeatures.available, RECOVERING].sort(),
     [...conditionReasons.Available].sort(),
   );
   for (const [reason, scene] of Object.entries(available)) {
@@ -152,7 +152,7 @@ test("each reason of Available has its cause", () => {
 
 test("each reason of Progressing has its cause", () => {
   assert.deepEqual(
-    [...Object.keys(progressing), ...ofShards.progressing, RECOVERING].sort(),
+    [...Object.keys(progressing), ...ofFeatures.progressing, RECOVERING].sort(),
     [...conditionReasons.Progressing].sort(),
   );
   for (const [reason, scene] of Object.entries(progressing)) {
@@ -163,7 +163,7 @@ test("each reason of Progressing has its cause", () => {
 test("each reason of Degraded has its cause", () => {
   // The first two need children, and the last is the reconciler's.
   const elsewhere = ["Misconfigured", "ObjectFailing", "ActionFailed"];
-  const known = [...Object.keys(degraded), ...elsewhere, ...ofShards.degraded, RECOVERING];
+  const known = [...Object.keys(degraded), ...elsewhere, ...ofFeatures.degraded, RECOVERING];
   assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());
   for (const [reason, scene] of Object.entries(degraded)) {
     assert.equal(conditionsOf(scene)[2]?.reason, reason);

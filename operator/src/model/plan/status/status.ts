@@ -3,6 +3,7 @@
 import { statusLimits } from "../../api/status-schema.ts";
 import type { KVClusterStatus, MemberStatus } from "../../api/types.ts";
 import { selectorLabels } from "../../names.ts";
+import { backupConditions, backupStatusOf } from "../archive/status.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { type Facts, leaderOf } from "../facts/facts.ts";
 import type { MemberFact } from "../facts/members.ts";
@@ -33,6 +34,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   const { outcome, children, image, shardProgress = null } = sources;
   const sharding = facts.sharding && shardingStatusOf(facts, facts.sharding);
   const available = findAvailable(facts, children);
+  const backup = backupStatusOf(facts);
   const version = versionOf(facts);
   const restartedAt = restartedAtOf(facts);
   const leader = leaderOf(facts);
@@ -49,6 +51,8 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
     ...lineageOf(cluster.status ?? {}),
     image,
     ...(restartedAt === undefined ? {} : { restartedAt }),
+    ...(backup && { backup }),
+    ...(facts.restoreStatus && { restore: facts.restoreStatus }),
     tls: facts.tls,
     ...(facts.encryption === undefined ? {} : { encryption: facts.encryption }),
     ...(version === null ? {} : { currentVersion: version }),
@@ -116,6 +120,7 @@ function conditionsOf(
       toCondition("Degraded", findDegraded(problems), history),
       toCondition("Ready", ready, history),
       toCondition("Stalled", stalled.finding, history),
+      ...backupConditions(facts),
     ],
     ...recordSymptoms(history, [
       ...removed.map((shard) => removalGrace(shard).symptom),
@@ -176,6 +181,7 @@ function versionOf({ cluster, instances }: Facts): string | null {
 const settled: ReadonlySet<string> = new Set<ProgressingReason>([
   "AsSpecified",
   "Hibernated",
+  "Standby",
   "Paused",
   "RollPaused",
 ]);
@@ -188,7 +194,8 @@ function findReady(
   available: Finding<AvailableReason>,
   progressing: Finding<ProgressingReason>,
 ): Finding<AvailableReason | ProgressingReason> {
-  const isAsWanted = available.status === "True" || available.reason === "Hibernated";
+  const isAsWanted =
+    available.status === "True" || ["Hibernated", "Standby"].includes(available.reason);
   if (!isAsWanted) return available;
   const isSettled = progressing.status === "False" && settled.has(progressing.reason);
   return { ...progressing, status: isSettled ? "True" : "False" };

@@ -4,6 +4,7 @@
  * prevents it.
  */
 import { SAVED_STATUS_ANNOTATION } from "../../names.ts";
+import { mayStartBlank } from "../archive/restore.ts";
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
 import { isBeingDeleted } from "../facts/store-views.ts";
@@ -38,9 +39,10 @@ export const bootstrap: Step = (facts) => {
       `${cluster.metadata.namespace} annotate pvc ${claims} ${SAVED_STATUS_ANNOTATION}-`;
     return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
   }
-  if (cluster.spec.bootstrap.restore !== undefined) {
+  if (!mayStartBlank(cluster)) {
+    const field = cluster.spec.bootstrap.restore ? "spec.bootstrap.restore" : "spec.backup";
     const message =
-      "all nodes are blank, and spec.bootstrap.restore names a backup: delete the StatefulSet " +
+      `all nodes are blank, and ${field} names a backup: delete the StatefulSet ` +
       `${cluster.metadata.name} and its volume claims to restore it`;
     return { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" };
   }
@@ -66,7 +68,7 @@ function whyAwaited({ instances, cluster }: Facts, ordinal: number): readonly st
 
 /** Reports the progress of a restore. `planRestore` creates its objects. */
 export const restore: Step = ({ restore: state }) => {
-  if (state === null) return null;
+  if (state === null || state.type === "standby") return null;
   const { type, why: message } = state;
   if (type === "running" || type === "waiting")
     return { type: "wait", reason: "Restoring", message };

@@ -1,0 +1,82 @@
+/** Where an archive is: its URL as a pod sees it, and the volume that the URL refers to. */
+
+import { RESTORE_TIMEOUT_SECONDS } from "../../api/bootstrap-schema.ts";
+import type { ArchiveLocation, KVCluster, RestoreSpec } from "../../api/types.ts";
+import { archiveVolumes, paths } from "../../names.ts";
+import { isShard } from "../../store.ts";
+import type { JsonObject } from "../json.ts";
+
+const CREDENTIALS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+
+export function archiveUrl({ s3, persistentVolumeClaim }: ArchiveLocation): string {
+  if (s3 === undefined) return `file://${paths.archive}/${persistentVolumeClaim?.path}`;
+  const query = Object.entries({
+    endpoint: s3.endpoint,
+    region: s3.region,
+    pathStyle: s3.pathStyle,
+    credentialsDirectory: s3.credentialsSecret && paths.archive,
+    caFile: s3.caConfigMap && `${paths.archive}/ca.crt`,
+  }).flatMap(([name, value]) => (value ? `${name}=${encodeURIComponent(value)}` : []));
+  return query.length === 0 ? s3.url : `${s3.url}?${query.join("&")}`;
+}
+
+/** Equal for two locations that differ only in how they are accessed. */
+export function archiveIdentity({ s3, persistentVolumeClaim: claim }: ArchiveLocation): string {
+  return [s3?.endpoint, s3?.url, claim?.claimName, claim?.path].join(" ");
+}
+
+/** The Secret and the ConfigMap are optional, so a node starts without them. */
+export function locationVolumes(location: ArchiveLocation = {}): readonly JsonObject[] {
+  const name = archiveVolumes.location;
+  const { claimName } = location.persistentVolumeClaim ?? {};
+  if (claimName !== undefined) return [{ name, persistentVolumeClaim: { claimName } }];
+  const { credentialsSecret, caConfigMap } = location.s3 ?? {};
+  const files = (source: string, keys: readonly string[]): JsonObject => ({
+    name: source,
+    items: keys.map((key) => ({ key, path: key })),
+    optional: true,
+  });
+  const sources = [
+    ...(credentialsSecret === undefined ? [] : [{ secret: files(credentialsSecret, CREDENTIALS) }]),
+    ...(caConfigMap === undefined ? [] : [{ configMap: files(caConfigMap, ["ca.crt"]) }]),
+  ];
+  return sources.length === 0 ? [] : [{ name, projected: { defaultMode: 0o400, sources } }];
+}
+
+export function locationMounts(location?: ArchiveLocation): readonly JsonObject[] {
+  return locationVolumes(location).map(({ name }) => ({ name, mountPath: paths.archive }));
+}
+
+/** `spec.bootstrap.restore`. By default, a store begins with the archive that it writes to. */
+export function restoreSpecOf(cluster: KVCluster): RestoreSpec | undefined {
+  const { bootstrap, backup } = cluster.spec;
+  if (bootstrap.restore !== undefined) return bootstrap.restore;
+  if (backup === undefined || isShard(cluster)) return undefined;
+  const archive = { ifEmpty: "StartBlank", follow: false } as const;
+  return { archive, timeoutSeconds: RESTORE_TIMEOUT_SECONDS };
+}
+
+/** A restore from an archive, with the defaults that come from `spec.backup`. */
+export interface ArchiveRestore extends NonNullable<RestoreSpec["archive"]> {
+  readonly timeoutSeconds: number;
+}
+
+export function hasLocation({ s3, persistentVolumeClaim }: ArchiveLocation): boolean {
+  return s3 !== undefined || persistentVolumeClaim !== undefined;
+}
+
+/** Returns null unless the store begins with an archive. */
+export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
+  const spec = restoreSpecOf(cluster);
+  if (spec?.archive === undefined) return null;
+  const restore = { ...spec.archive, timeoutSeconds: spec.timeoutSeconds };
+  const { backup } = cluster.spec;
+  if (backup === undefined) return restore;
+  if (hasLocation(restore)) {
+    // An empty source doesn't prove that the archive that the store will write to is empty.
+    const isSame = archiveIdentity(restore) === archiveIdentity(backup);
+    return isSame ? restore : { ...restore, ifEmpty: "Fail" };
+  }
+  const { s3, persistentVolumeClaim } = backup;
+  return { ...restore, ...(s3 && { s3 }), ...(persistentVolumeClaim && { persistentVolumeClaim }) };
+}

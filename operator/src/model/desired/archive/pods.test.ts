@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  childOf,
+  clusterWith,
+  inputsWith,
+  templateField,
+} from "../../../../testing/model/desired.ts";
+import { childNames } from "../../names.ts";
+import { nodeConfig } from "../config/node-config.ts";
+import { valueAt } from "../json.ts";
+import { archiveRestoreOf } from "./location.ts";
+import { buildArchiveRestorePod, buildFollowerPod, buildPlanPod } from "./pods.ts";
+
+const s3 = { url: "s3://b/p", endpoint: "https://s3:9000", credentialsSecret: "bucket" };
+const status = { backup: { timeline: "abc", periods: [], keysNeeded: [] } };
+
+test("nodes get the settings and optional credentials, and never the recovery key", () => {
+  const inputs = inputsWith({ backup: { s3, interval: "2m" } });
+  assert.partialDeepStrictEqual(nodeConfig(inputs.cluster, inputs.issuer)["backup"], {
+    url:
+      "s3://b/p?endpoint=https%3A%2F%2Fs3%3A9000&" +
+      "credentialsDirectory=%2Fetc%2Fkvcluster%2Farchive",
+    intervalMs: 120_000,
+    retentionMs: 14 * 86_400_000,
+  });
+  const volumes = templateField(inputs, "spec", "volumes");
+  const sources = [{ secret: { name: "bucket", optional: true } }];
+  assert.partialDeepStrictEqual(volumes, [{ projected: { sources } }]);
+  assert.doesNotMatch(JSON.stringify(volumes), /recovery/);
+});
+
+test("every pod of the tool has the key service, the service account and a way out", () => {
+  const volumeMounts = [{ name: "kms", mountPath: "/run/kms" }];
+  const egress = [{ ports: [{ port: 9000 }] }];
+  const spec = {
+    backup: { s3 },
+    networkPolicy: { egress },
+    encryption: { secretName: "ring", keyServiceSocket: "/run/kms/socket" },
+    podTemplate: { volumeMounts, containers: [{ name: "kms", volumeMounts }] },
+  };
+  const inputs = inputsWith(spec, { cluster: clusterWith(spec, status) });
+  const restore = archiveRestoreOf(inputs.cluster);
+  assert.ok(restore);
+  const policy = childOf(inputs, "NetworkPolicy/store-archive-egress")["spec"];
+  assert.partialDeepStrictEqual(policy, { egress });
+  const job = valueAt(childOf(inputs, "CronJob/store-restore-test"), "spec", "jobTemplate");
+  for (const pod of [
+    buildPlanPod(inputs, restore),
+    buildFollowerPod(inputs, restore),
+    buildArchiveRestorePod(inputs, restore, "{}"),
+    valueAt(job, "spec", "template"),
+  ]) {
+    assert.partialDeepStrictEqual(pod, {
+      metadata: { labels: valueAt(policy, "podSelector", "matchLabels") },
+      spec: {
+        serviceAccountName: "store",
+        initContainers: [{ name: "kms", restartPolicy: "Always" }],
+        containers: [{ args: ["--wait-for-key-service"], volumeMounts }],
+      },
+    });
+  }
+});
+
+test("a restore from another archive uses its credentials, and never starts blank", () => {
+  const archive = { s3: { url: "s3://c/d", credentialsSecret: "other" }, ifEmpty: "StartBlank" };
+  const inputs = inputsWith({ backup: { s3 }, bootstrap: { restore: { archive } } });
+  const restore = archiveRestoreOf(inputs.cluster);
+  assert.ok(restore?.ifEmpty === "Fail");
+  const pod = JSON.stringify(buildArchiveRestorePod(inputs, restore, "$(HOME)/"));
+  assert.match(pod, /"--plan","\$\$\(HOME\)\/".*"other"/);
+  assert.doesNotMatch(pod, /"bucket"/);
+});
+
+test("the CronJob of the longest name has a valid name", () => {
+  assert.equal(childNames("a".repeat(52)).restoreTest.length, 52);
+});

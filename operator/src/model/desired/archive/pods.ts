@@ -1,0 +1,186 @@
+/** The pods that run `backup-tool`: to plan a restore, to restore, to follow, and to test. */
+import { RESTORE_TIMEOUT_SECONDS } from "../../api/bootstrap-schema.ts";
+import type { ArchiveLocation, KVCluster } from "../../api/types.ts";
+import type { KubeObject } from "../../kube-object.ts";
+import {
+  ARCHIVE_LABEL,
+  archiveVolumes,
+  claimName,
+  PLAN_ANNOTATION,
+  paths,
+  planPodName,
+  REQUEST_ANNOTATION,
+  restorePodName,
+} from "../../names.ts";
+import { hasSharding, namesOf, storeOf } from "../../store.ts";
+import type { DesiredInputs } from "../inputs.ts";
+import type { JsonObject } from "../json.ts";
+import { childMetadata } from "../metadata.ts";
+import { buildToolPod, claimVolume, firstMembers, type ToolPod } from "../restore.ts";
+import { stableHash } from "../stable-hash.ts";
+import { claimSpec } from "../stateful-set.ts";
+import {
+  type ArchiveRestore,
+  archiveIdentity,
+  archiveUrl,
+  locationMounts,
+  locationVolumes,
+} from "./location.ts";
+
+/** Writable with a read-only root file system, and gone with the pod. */
+const STATUS_FILE = "/dev/shm/caught-up.json";
+const RECOVERY_KEY = "recovery-key";
+
+type ArchivePod = Omit<ToolPod, "source">;
+
+function option(name: string, value: string | number | undefined): readonly string[] {
+  return value === undefined ? [] : [name, String(value)];
+}
+
+function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: ArchivePod): KubeObject {
+  const args = [archiveUrl(location), ...pod.args, "--scratch", paths.volume];
+  return buildToolPod(inputs, {
+    ...pod,
+    tool: "backup-tool",
+    // The kubelet expands $(NAME) and $$, and a plan has the user's prefixes.
+    args: args.map((argument) => argument.replaceAll("$", () => "$$")),
+    source: null,
+    labels: { [ARCHIVE_LABEL]: storeOf(inputs.cluster).name },
+    volumes: [...locationVolumes(location), ...(pod.volumes ?? [])],
+    mounts: [...locationMounts(location), ...(pod.mounts ?? [])],
+    // An interrupted tool starts over, so it has nothing to save.
+    spec: { terminationGracePeriodSeconds: 2, ...pod.spec },
+  });
+}
+
+/** Only these pods see the private recovery key. */
+function buildReader(inputs: DesiredInputs, restore: ArchiveRestore, pod: ArchivePod): KubeObject {
+  const { recoveryKeySecret: named } = restore;
+  const name = archiveVolumes.recoveryKey;
+  const secret = {
+    secretName: named ?? namesOf(inputs.cluster).recoveryKeySecret,
+    items: [{ key: RECOVERY_KEY, path: RECOVERY_KEY }],
+    defaultMode: 0o400,
+    // The tool's error reaches the conditions. That of a failed mount doesn't.
+    optional: true,
+  };
+  const flag = named === undefined ? "--optional-recovery-key" : "--recovery-key";
+  return buildPod(inputs, restore, {
+    ...pod,
+    args: [...pod.args, flag, `${paths.recoveryKey}/${RECOVERY_KEY}`],
+    volumes: [{ name, secret }, ...(pod.volumes ?? [])],
+    mounts: [{ name, mountPath: paths.recoveryKey, readOnly: true }, ...(pod.mounts ?? [])],
+  });
+}
+
+/** Has room for one shard, and is deleted with its pod. */
+function scratchVolume(cluster: KVCluster): JsonObject {
+  return { ephemeral: { volumeClaimTemplate: { spec: claimSpec(cluster) } } };
+}
+
+function keyArguments({ spec }: KVCluster): readonly string[] {
+  return [
+    "--key-ring",
+    paths.keyRing,
+    ...option("--key-service", spec.encryption.keyServiceSocket),
+  ];
+}
+
+/** Hash of the fields that invalidate a plan when they change. */
+export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string {
+  const { timeline, toTime, toRevision, ifEmpty, follow } = restore;
+  // A standby looks for new shards of its primary when it gets more of its own.
+  const shards = follow ? spec.sharding?.shards : undefined;
+  const archive = archiveIdentity(restore);
+  return stableHash({ archive, timeline, toTime, toRevision, ifEmpty, follow, shards });
+}
+
+/** Chooses the timeline and the point for all shards. The kubelet retries it with a backoff. */
+export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
+  const { cluster } = inputs;
+  return buildReader(inputs, restore, {
+    name: planPodName(cluster.metadata.name),
+    annotations: { [REQUEST_ANNOTATION]: requestOf(cluster, restore) },
+    command: "plan",
+    args: [
+      ...option("--timeline", restore.timeline),
+      ...option("--to", restore.toTime ?? restore.toRevision),
+      ...option("--promote", restore.promote?.toLowerCase()),
+      ...(restore.ifEmpty === "StartBlank" ? ["--allow-empty"] : []),
+      ...keyArguments(cluster),
+    ],
+    // The tool may have to restore a shard to learn the shard map.
+    target: hasSharding(cluster) ? scratchVolume(cluster) : { emptyDir: {} },
+    spec: { restartPolicy: "OnFailure" },
+  });
+}
+
+function restoring(cluster: KVCluster, args: readonly string[]): ArchivePod {
+  const { name } = cluster.metadata;
+  return {
+    name: restorePodName(name),
+    command: "restore",
+    args: [...args, ...option("--shards", firstMembers(cluster)), "--if-blank"],
+    target: claimVolume(claimName(name, 0, cluster.status?.volumeGeneration)),
+  };
+}
+
+export function buildArchiveRestorePod(
+  inputs: DesiredInputs,
+  restore: ArchiveRestore,
+  plan: string,
+): KubeObject {
+  return buildReader(inputs, restore, {
+    ...restoring(inputs.cluster, ["--plan", plan]),
+    spec: { activeDeadlineSeconds: restore.timeoutSeconds },
+  });
+}
+
+/** A standby's pod. It finishes its restore when it gets a plan as an annotation. */
+export function buildFollowerPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
+  const name = archiveVolumes.plan;
+  const fieldRef = { fieldPath: `metadata.annotations['${PLAN_ANNOTATION}']` };
+  return buildReader(inputs, restore, {
+    ...restoring(inputs.cluster, [
+      ...["--follow", "--plan-file", `${paths.plan}/plan.json`, "--status-file", STATUS_FILE],
+      ...option("--timeline", restore.timeline),
+    ]),
+    volumes: [{ name, downwardAPI: { items: [{ path: "plan.json", fieldRef }] } }],
+    mounts: [{ name, mountPath: paths.plan, readOnly: true }],
+    readinessProbe: { exec: { command: ["test", "-e", STATUS_FILE] }, timeoutSeconds: 5 },
+    spec: { restartPolicy: "OnFailure" },
+  });
+}
+
+/** The CronJob of `spec.backup.test`. The tool records the outcome in the archive. */
+export function restoreTests(inputs: DesiredInputs): readonly KubeObject[] {
+  const { cluster } = inputs;
+  const { backup, replicas } = cluster.spec;
+  const timeline = cluster.status?.backup?.timeline;
+  if (backup?.test.enabled !== true || timeline === undefined) return [];
+  const name = namesOf(cluster).restoreTest;
+  const { metadata, spec } = buildPod(inputs, backup, {
+    name,
+    command: "test",
+    args: ["--timeline", timeline, ...keyArguments(cluster)],
+    target: scratchVolume(cluster),
+  });
+  const { annotations } = cluster.spec.podTemplate;
+  const job: JsonObject = {
+    backoffLimit: 1,
+    activeDeadlineSeconds: RESTORE_TIMEOUT_SECONDS,
+    // The volume exists for as long as its pod does.
+    ttlSecondsAfterFinished: 3600,
+    template: { metadata: { labels: metadata.labels, annotations }, spec },
+  };
+  const { schedule, timeZone } = backup.test;
+  const policy = { schedule, timeZone, suspend: replicas === 0, concurrencyPolicy: "Forbid" };
+  return [
+    {
+      apiVersion: "batch/v1",
+      kind: "CronJob",
+      metadata: childMetadata(cluster, name),
+      spec: { ...policy, successfulJobsHistoryLimit: 1, jobTemplate: { spec: job } },
+    },
+  ];
+}

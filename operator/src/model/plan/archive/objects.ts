@@ -1,0 +1,81 @@
+/** Creates and deletes the pods and the claim of a restore from an archive (restore.ts). */
+import { archiveRestoreOf } from "../../desired/archive/location.ts";
+import {
+  buildArchiveRestorePod,
+  buildFollowerPod,
+  buildPlanPod,
+} from "../../desired/archive/pods.ts";
+import type { DesiredInputs } from "../../desired/inputs.ts";
+import { buildRestoreClaim } from "../../desired/restore.ts";
+import type { KubeObject } from "../../kube-object.ts";
+import { INTENT_ANNOTATION } from "../../names.ts";
+import type { Observed, ObservedPlanPod, ObservedRestorePod } from "../../observed.ts";
+import type { KubeAction } from "../action.ts";
+import { STUCK_AFTER_MS } from "../limits.ts";
+import type { ArchiveWork } from "../recovery/restore-state.ts";
+
+type LivePod = ObservedRestorePod | ObservedPlanPod;
+
+export function planArchiveObjects(
+  observed: Observed,
+  inputs: DesiredInputs,
+  work: ArchiveWork,
+): readonly KubeAction[] {
+  const { cluster, claims, planPod = null, restorePod, now } = observed;
+  const restore = archiveRestoreOf(cluster);
+  if (restore === null || cluster.spec.replicas === 0) {
+    return [planPod, restorePod].flatMap((pod) => syncPod(pod, null, now));
+  }
+  const { plan } = work;
+  const planning = syncPod(planPod, work.isPlanning ? buildPlanPod(inputs, restore) : null, now);
+  // Only after the pod is gone: until then, it could still report a store on this claim.
+  if (work.isDiscarding && restorePod === null) return [...planning, ...discardClaims(observed)];
+  const follower = work.isFollowing ? buildFollowerPod(inputs, restore) : null;
+  if (plan !== undefined && restorePod !== null && canFinish(restorePod, follower)) {
+    const { name: pod, uid, hasPlan } = restorePod;
+    return hasPlan ? planning : [{ type: "promoteFollower", pod, uid, plan }, ...planning];
+  }
+  const pod = plan === undefined ? follower : buildArchiveRestorePod(inputs, restore, plan);
+  const claim = pod === null || claims.length > 0 ? [] : [create(buildRestoreClaim(inputs))];
+  return [...planning, ...claim, ...syncPod(restorePod, pod, now)];
+}
+
+/** A follower that has failed starts over anyway, so an ordinary restore replaces it. */
+function canFinish(live: ObservedRestorePod, follower: KubeObject | null): boolean {
+  return isCurrent(live, follower) && !live.isLeaving && live.outcome.type === "running";
+}
+
+function isCurrent(live: LivePod, wanted: KubeObject | null): boolean {
+  return live.intent === wanted?.metadata.annotations?.[INTENT_ANNOTATION];
+}
+
+/** Creates, replaces or deletes a pod. @param wanted null: there should be none */
+export function syncPod(
+  live: LivePod | null,
+  wanted: KubeObject | null,
+  now: number,
+): readonly KubeAction[] {
+  if (live === null) return wanted === null ? [] : [create(wanted)];
+  const remove = (why: string, force = false): readonly KubeAction[] => [
+    { type: "deletePod", pod: live.name, uid: live.uid, force, why },
+  ];
+  if (live.isLeaving) {
+    const isStuck = now - (live.deletingUntil ?? now) > STUCK_AFTER_MS;
+    return isStuck ? remove("its Kubernetes node doesn't respond", true) : [];
+  }
+  if (wanted === null) return remove("it is no longer needed");
+  if (live.outcome.type === "disrupted") return remove("it was evicted");
+  return isCurrent(live, wanted) ? [] : remove("the spec has changed");
+}
+
+function discardClaims({ cluster, claims }: Observed): readonly KubeAction[] {
+  return claims.map(({ name, uid }) => {
+    const metadata = { namespace: cluster.metadata.namespace, name, uid };
+    const object = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };
+    return { type: "deleteChild", object, why: "its restore is outdated" };
+  });
+}
+
+export function create(object: KubeObject): KubeAction {
+  return { type: "apply", object, isNew: true, why: "created" };
+}

@@ -1,0 +1,153 @@
+/**
+ * Restores from an archive, and standbys. One pod makes a plan, and `status.restore` records it
+ * before any pod uses it. Shard 0 is restored first. Its cluster ID makes the plan final, and only
+ * then do the other shards get it. So all shards are restored with the same plan.
+ */
+import type { KVCluster, RestoreStatus } from "../../api/types.ts";
+import {
+  type ArchiveRestore,
+  archiveRestoreOf,
+  hasLocation,
+} from "../../desired/archive/location.ts";
+import { requestOf } from "../../desired/archive/pods.ts";
+import { planPodName, restorePodName, shardName } from "../../names.ts";
+import type { Observed, ObservedPlanPod, ObservedRestorePod } from "../../observed.ts";
+import { hasSharding, isShard } from "../../store.ts";
+import { inheritedStatus } from "../facts/recreation.ts";
+import { isBeingDeleted } from "../facts/store-views.ts";
+import type { RestoreState } from "../recovery/restore-state.ts";
+import { startErrors } from "../secrets/secrets.ts";
+import { conditionOf } from "../status/condition.ts";
+
+/** The recorded plan. Returns null if the spec asks for another one. */
+function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
+  const recorded = cluster.status?.restore;
+  if (recorded?.request !== requestOf(cluster, restore)) return null;
+  return recorded.mode === "Follow" && restore.promote !== undefined ? null : recorded;
+}
+
+/** Whether no backup has to be restored instead. */
+export function mayStartBlank(cluster: KVCluster): boolean {
+  const restore = archiveRestoreOf(cluster);
+  if (restore === null) return cluster.spec.bootstrap.restore === undefined;
+  return currentPlan(cluster, restore)?.mode === "Blank";
+}
+
+/** The next `status.restore`. */
+export function restoreStatusOf(
+  { cluster, planPod }: Observed,
+  state: RestoreState | null,
+): RestoreStatus | undefined {
+  const restore = archiveRestoreOf(cluster);
+  const recorded = cluster.status?.restore;
+  if (restore === null || state?.work?.isPlanning !== true) return recorded;
+  const request = requestOf(cluster, restore);
+  if (planPod?.outcome.type !== "planned" || planPod.request !== request) return recorded;
+  const { result } = planPod.outcome;
+  if (result.plan === undefined) return { mode: "Blank", request };
+  const isFinal = !restore.follow || result.lostSecondsMax !== undefined;
+  return { ...result, mode: isFinal ? "Restore" : "Follow", request };
+}
+
+/** For a KVCluster without a store. Returns null if its nodes should start. */
+export function archiveStateOf(observed: Observed, restore: ArchiveRestore): RestoreState | null {
+  const { cluster, claims, statefulSet, nodes } = observed;
+  if (mayStartBlank(cluster) || inheritedStatus(observed) !== null) return null;
+  if (statefulSet !== null || claims.some((one) => !one.isForRestore && !isBeingDeleted(one))) {
+    // Existing volumes win. If they turn out to be blank, the archive has to be empty too.
+    const areBlank = nodes.every((node) => node.type === "responded" && node.phase === "blank");
+    const isOpen = restore.ifEmpty === "StartBlank" && currentPlan(cluster, restore) === null;
+    const mustCheck = nodes.length > 0 && areBlank && isOpen && !isShard(cluster);
+    return mustCheck && hasLocation(restore) ? planning(observed, restore) : null;
+  }
+  if (!hasLocation(restore)) {
+    const why = "spec.bootstrap.restore.archive has no location: set its s3, or spec.backup";
+    return { type: "blocked", why };
+  }
+  const awaited = [
+    ...claims.filter(isBeingDeleted).map(({ name }) => `waiting for claim ${name} to be deleted`),
+    ...startErrors(observed),
+  ];
+  if (awaited.length > 0) return { type: "waiting", why: awaited.join("; ") };
+  return isShard(cluster) ? shardStateOf(observed, restore) : parentStateOf(observed, restore);
+}
+
+function parentStateOf(observed: Observed, restore: ArchiveRestore): RestoreState {
+  const { cluster, claims, restorePod } = observed;
+  const current = currentPlan(cluster, restore);
+  if (current?.plan === undefined) {
+    const isUsed = claims.length > 0 || restorePod !== null;
+    if (!isUsed || cluster.status?.restore?.mode === "Follow") return planning(observed, restore);
+    const why = "the spec has changed: discarding the unfinished restore";
+    return { type: "running", why, work: { isDiscarding: true } };
+  }
+  const { shards = 1, mode, plan } = current;
+  if (shards > 1 && !hasSharding(cluster)) {
+    return { type: "blocked", why: `the archive has ${shards} shards: set spec.sharding` };
+  }
+  return mode === "Follow" ? following(observed) : restoring(observed, restore, plan);
+}
+
+function shardStateOf(observed: Observed, restore: ArchiveRestore): RestoreState {
+  const { clusterId, restore: recorded } = observed.parent?.status ?? {};
+  const { plan, shards = 0, mode } = recorded ?? {};
+  const isIncluded = (observed.cluster.spec.shardOf?.number ?? 0) < shards;
+  if (clusterId !== undefined && mode === "Restore" && plan !== undefined && isIncluded) {
+    return restoring(observed, restore, plan);
+  }
+  if (restore.follow && restore.promote === undefined) return following(observed);
+  const why = "waiting for shard 0 to be restored";
+  return { type: "running", why, work: { isFollowing: restore.follow } };
+}
+
+function planning({ cluster, planPod }: Observed, restore: ArchiveRestore): RestoreState {
+  const isFollowing = restore.follow && cluster.status?.restore?.mode === "Follow";
+  const task =
+    restore.promote === "Planned"
+      ? "is waiting for the primary's demotion (`kubectl kv demote`, or set promote: Forced)"
+      : "is reading the archive";
+  const state = describePod(planPodName(cluster.metadata.name), planPod ?? null, task);
+  return { ...state, work: { isPlanning: true, isFollowing } };
+}
+
+function restoring(observed: Observed, { follow }: ArchiveRestore, plan: string): RestoreState {
+  const name = restorePodName(observed.cluster.metadata.name);
+  const state = describePod(name, observed.restorePod, "is restoring the archive");
+  return { ...state, work: { plan, isFollowing: follow } };
+}
+
+function following({ cluster, restorePod, shards = [] }: Observed): RestoreState {
+  const { name } = cluster.metadata;
+  const work = { isFollowing: true };
+  if (restorePod?.isReady !== true || restorePod.isLeaving) {
+    const task = "hasn't caught up with the archive (see its log)";
+    return { ...describePod(restorePodName(name), restorePod, task), work };
+  }
+  const count = Math.min(cluster.status?.restore?.shards ?? 1, cluster.spec.sharding?.shards ?? 1);
+  const behind = shards.slice(0, count - 1).flatMap(({ number, cluster: shard }) => {
+    const available = conditionOf(shard?.status, "Available");
+    if (available?.reason === "Standby") return [];
+    return available?.message ?? `waiting for ${shardName(name, number)} to be created`;
+  });
+  if (behind.length > 0) return { type: "running", why: behind.join("; "), work };
+  const why = "the standby has caught up with the archive, and serves nothing until it is promoted";
+  return { type: "standby", why, work };
+}
+
+function describePod(
+  name: string,
+  pod: ObservedRestorePod | ObservedPlanPod | null,
+  task: string,
+): RestoreState {
+  if (pod?.isLeaving) return { type: "running", why: `waiting for pod ${name} to be deleted` };
+  const outcome = pod?.outcome;
+  if (outcome?.type === "failed" || outcome?.type === "retrying") {
+    const remedy =
+      outcome.type === "failed"
+        ? "fix the cause, then delete the pod to retry"
+        : "it retries by itself, or at once if you delete it";
+    return { type: "failed", why: `pod ${name}: ${outcome.why}; ${remedy}` };
+  }
+  const problem = outcome?.type === "running" && outcome.problem ? `: ${outcome.problem}` : "";
+  return { type: "running", why: `pod ${name} ${task}${problem}` };
+}

@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
+import { backupReport } from "../../../../testing/model/archive.ts";
+import { clusterWith, inputsWith, settled } from "../../../../testing/model/desired.ts";
+import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/scene.ts";
+import type { Condition, KVClusterStatus } from "../../api/types.ts";
+import { archiveRestoreOf } from "../../desired/archive/location.ts";
+import { requestOf } from "../../desired/archive/pods.ts";
+import type { Observed } from "../../observed.ts";
+import { formatTime } from "../../time.ts";
+import type { Plan } from "../action.ts";
+import { createPlanner, plan } from "../plan.ts";
+import { conditionOf } from "../status/condition.ts";
+
+const { defaults } = inputsWith();
+const planner = createPlanner(() => ({ actions: [], errors: [], mutated: [] }));
+
+function observeWith(location: object, status: KVClusterStatus = {}): Observed {
+  const { backup } = clusterWith({ backup: location }).spec;
+  assert.ok(backup);
+  return observe({ spec: { backup }, status: { clusterId: CLUSTER_ID, ...status } });
+}
+
+function planWith(backup: BackupStatus | null, status?: KVClusterStatus, more = {}): Plan {
+  const observed = observeWith({ s3: { url: "s3://b/p" } }, status);
+  const nodes = observed.nodes.map((node) => ({ ...node, ...(backup && { backup }), ...more }));
+  return planner({ ...observed, nodes }, defaults);
+}
+
+function shown({ status }: Plan, type: Condition["type"]): string {
+  const condition = conditionOf(status, type);
+  return `${condition?.status} ${condition?.reason}: ${condition?.message}`;
+}
+
+function failing(task: BackupProblem["task"], message = "no"): Partial<ShardBackupStatus> {
+  return { problems: [{ task, code: "AccessDenied", message }] };
+}
+
+test("any shard's problem shows in Archiving and Restorable, and in no other condition", () => {
+  const lastTest = { timeMs: NOW, durationMs: 1, error: "" };
+  const cases: readonly (readonly [Partial<ShardBackupStatus>, RegExp, RegExp])[] = [
+    [{}, /^True UpToDate/, /^True Untested/],
+    [{ lastTest }, /^True/, /^True Tested/],
+    [{ lastTest: { ...lastTest, error: "DAMAGED" } }, /^True/, /^False TestFailed: .*DAMAGED/],
+    [{ hasKeyRecovery: false }, /^True/, /^True NoKeyRecovery/],
+    [{ isEnabled: false, isListed: false }, /^False Starting/, /^Unknown/],
+    [{ logShare: 0.5 }, /^False Lagging/, /^True/],
+    [failing("log"), /^False UploadsFailing: shard 1: .*AccessDenied: no$/, /^True/],
+    [failing("delete"), /^True RetentionFailing/, /^True/],
+    [{ ...failing("list"), isListed: false }, /^False .*AccessDenied/, /^Unknown .*AccessDenied/],
+    [{ ...failing("full"), isRestorable: false }, /^False/, /^False FullBackupNeeded: .*Denied/],
+  ];
+  for (const [shard, archiving, restorable] of cases) {
+    const planned = planWith(backupReport({}, shard));
+    assert.match(shown(planned, "Archiving"), archiving);
+    assert.match(shown(planned, "Restorable"), restorable);
+    assert.match(shown(planned, "Ready"), /^True/);
+    assert.match(shown(planned, "Degraded"), /^False/);
+  }
+});
+
+test("neither an upload nor a repeated error changes the status", () => {
+  const after = (ms: number): BackupStatus => {
+    const to = { revision: ms, timeMs: NOW + ms };
+    const periods = [{ from: { revision: 1, timeMs: NOW - 500 }, to }];
+    return backupReport({ periods, lagMs: ms % 5000, ...failing("delete", `request ${ms}`) });
+  };
+  const { status, statusEvents } = planWith(after(9_000));
+  assert.ok(statusEvents.some(({ reason }) => reason === "BackupAtRisk"));
+  assert.equal(status.backup?.periods[0]?.from, formatTime(NOW));
+  const later = planWith(after(200_000), status);
+  assert.deepEqual([later.status, later.statusEvents], [status, []]);
+  for (const ms of [2_000, 310_000]) {
+    assert.equal(planWith(after(ms), status).status.backup?.periods[0]?.toRevision, ms);
+  }
+  for (const report of [null, backupReport({ isListed: false, periods: [] })]) {
+    assert.deepEqual(planWith(report, status).status.backup, status.backup);
+  }
+});
+
+test("the status stays small after 10,000 backups", () => {
+  const points = Array.from({ length: 10_000 }, (_, at) => ({
+    revision: at,
+    timeMs: at,
+    bytes: 1,
+  }));
+  const periods = points.map((point) => ({ from: point, to: point }));
+  const keysNeeded = points.map(({ revision }) => `k${revision}`);
+  const shard = { periods, keysNeeded, fullBackups: points, ...failing("log", "x".repeat(99_999)) };
+  assert.ok(JSON.stringify(planWith(backupReport(shard)).status).length < 8_000);
+});
+
+test("a demoted store is Degraded, and still Ready", () => {
+  const planned = planWith(null, {}, { alarms: [{ code: "DEMOTED", message: "read-only" }] });
+  assert.match(shown(planned, "Degraded"), /^True Demoted/);
+  assert.match(shown(planned, "Ready"), /^True/);
+});
+
+test("nodes run without a claim that they couldn't all mount", () => {
+  const observed = observeWith({ persistentVolumeClaim: { claimName: "shelf", path: "a" } });
+  for (const mode of [null, "ReadWriteOnce", "ReadWriteMany"]) {
+    const claim = mode === null ? {} : { archiveClaim: { accessModes: [mode] } };
+    const planned = plan({ ...observed, ...claim }, defaults);
+    const isUsable = mode === "ReadWriteMany";
+    assert.equal(JSON.stringify(planned.actions).includes("shelf"), isUsable);
+    assert.equal(/^False Misconfigured: .*shelf/.test(shown(planned, "Archiving")), !isUsable);
+  }
+});
+
+test("a standby that stays behind becomes Degraded, and a pod on a lost machine is deleted", () => {
+  const archive = { s3: { url: "s3://b/p" }, follow: true };
+  const inputs = inputsWith({ bootstrap: { restore: { archive } }, tls: { mode: "Disabled" } });
+  const restore = archiveRestoreOf(inputs.cluster);
+  assert.ok(restore);
+  const outcome = { type: "running", problem: null } as const;
+  const restorePod = {
+    name: "p",
+    uid: "u",
+    intent: "",
+    isLeaving: true,
+    deletingUntil: 0,
+    outcome,
+  };
+  const planAt = (now: number, status: KVClusterStatus): Plan =>
+    plan(settled(inputs, { now, restorePod, cluster: { ...inputs.cluster, status } }), defaults);
+  const request = requestOf(inputs.cluster, restore);
+  const early = planAt(0, { restore: { mode: "Follow", plan: "{}", request } });
+  const late = planAt(900_000, early.status);
+  assert.match(shown(early, "Degraded"), /^False/);
+  assert.match(shown(late, "Degraded"), /^True StandbyBehind/);
+  const isForced = ({ actions }: Plan): boolean =>
+    actions.some((one) => "force" in one && one.force);
+  assert.deepEqual([early, late].map(isForced), [false, true]);
+});

@@ -1,0 +1,208 @@
+/**
+ * `status.backup`, the conditions Archiving and Restorable, and their Events. They never affect
+ * another condition, and they don't change with each upload.
+ */
+import type { BackupProblem, BackupStatus, RestorablePeriod } from "@kvcluster/protocol";
+import { backupLimits } from "../../api/backup-schema.ts";
+import type { ArchiveStatus, Condition, KVClusterStatus } from "../../api/types.ts";
+import { isShard } from "../../store.ts";
+import { formatTime, parseTime } from "../../time.ts";
+import type { EventIntent } from "../action.ts";
+import type { Facts } from "../facts/facts.ts";
+import { conditionOf, type Finding, type Problem, toCondition } from "../status/condition.ts";
+import type { ArchivingReason, RestorableReason } from "../status/reasons.ts";
+import { event } from "../steps/step.ts";
+
+const PERIOD_STEP_MS = 300_000;
+/** Twice the longest `spec.backup.interval`. */
+const LAG_MS_MAX = 600_000;
+/** A standby's pod that restarts has to import a full backup again. */
+const STANDBY_BEHIND_AFTER_MS = 900_000;
+const MESSAGE_CHARACTERS_MAX = 1_000;
+
+const TASKS: Readonly<Record<BackupProblem["task"], string>> = {
+  log: "uploading the log",
+  full: "uploading a full backup",
+  list: "listing the archive",
+  delete: "deleting expired objects",
+};
+
+function isReported({ cluster }: Facts): boolean {
+  return cluster.spec.backup !== undefined && !isShard(cluster);
+}
+
+export function backupStatusOf(facts: Facts): ArchiveStatus | undefined {
+  if (!isReported(facts)) return undefined;
+  const { backup: report } = facts;
+  const live = facts.cluster.status?.backup;
+  if (report === null) return live;
+  const { timeline, shards } = report;
+  const before = live?.timeline === timeline ? live : undefined;
+  const keys = new Set(shards.flatMap((shard) => shard.keysNeeded));
+  const keysNeeded = [...keys].sort().slice(0, backupLimits.keys);
+  if (!shards.every(({ isListed }) => isListed)) {
+    return { timeline, periods: [], ...before, keysNeeded };
+  }
+  const fullMs = Math.min(
+    ...shards.map(({ fullBackups }) => Math.max(0, ...fullBackups.map(({ timeMs }) => timeMs))),
+  );
+  const lastTest = lastTestOf(report);
+  return {
+    timeline,
+    periods: periodsOf(report, before?.periods.at(-1)),
+    ...(fullMs > 0 ? { lastFullBackup: formatTime(fullMs) } : {}),
+    ...(lastTest && { lastTest }),
+    keysNeeded,
+  };
+}
+
+type Period = ArchiveStatus["periods"][number];
+
+/** Times are rounded inward, so that each of them can be restored. */
+function toPeriod({ from, to }: RestorablePeriod): Period {
+  const fromMs = Math.ceil(from.timeMs / 1000) * 1000;
+  const times = { from: formatTime(fromMs), to: formatTime(Math.max(fromMs, to.timeMs)) };
+  return { ...times, fromRevision: from.revision, toRevision: to.revision };
+}
+
+function periodsOf(report: BackupStatus, shown: Period | undefined): readonly Period[] {
+  const periods = report.periods.slice(-backupLimits.periods).map(toPeriod);
+  const last = periods.at(-1);
+  if (shown === undefined || shown.from !== last?.from) return periods;
+  const growthMs = (parseTime(last.to) ?? 0) - (parseTime(shown.to) ?? 0);
+  const isRecent = growthMs >= 0 && growthMs < PERIOD_STEP_MS;
+  return isRecent && shown.toRevision <= last.toRevision ? periods.with(-1, shown) : periods;
+}
+
+function lastTestOf({ shards }: BackupStatus): ArchiveStatus["lastTest"] {
+  const tests = shards.flatMap(({ lastTest }) => lastTest ?? []);
+  const test = tests.find(({ error }) => error !== "") ?? tests[0];
+  if (test === undefined) return undefined;
+  return {
+    time: formatTime(test.timeMs),
+    durationSeconds: Math.ceil(test.durationMs / 1000),
+    ...(test.error === "" ? {} : { error: test.error.slice(0, backupLimits.characters) }),
+  };
+}
+
+export function backupConditions(facts: Facts): readonly Condition[] {
+  if (!isReported(facts)) return [];
+  const { status: live = {}, metadata } = facts.cluster;
+  const history = { live, generation: metadata.generation, now: facts.now };
+  return [
+    toCondition("Archiving", findArchiving(facts), history),
+    toCondition("Restorable", findRestorable(facts), history),
+  ];
+}
+
+function notReported({ clusterId }: Facts): Finding<"NotReported"> {
+  const message =
+    clusterId === null ? "the store doesn't exist yet" : "a leader hasn't reported on the archive";
+  return { status: "Unknown", reason: "NotReported", message };
+}
+
+/** Quotes the first problem with one of the tasks. Returns null if there is none. */
+function quote(
+  { backup, cluster }: Facts,
+  type: Condition["type"],
+  tasks: readonly BackupProblem["task"][],
+): string | null {
+  const shards = backup?.shards ?? [];
+  const all = shards.flatMap(({ shard, problems }) => problems.map((one) => ({ ...one, shard })));
+  const [problem] = tasks.flatMap((task) => all.filter((one) => one.task === task));
+  if (problem === undefined) return null;
+  const where = shards.length > 1 ? `shard ${problem.shard}: ` : "";
+  const cause = `${where}${TASKS[problem.task]} fails with ${problem.code}: `;
+  // The server's text may have an object name or a request ID, which differ with each attempt.
+  const shown = conditionOf(cluster.status, type);
+  const isShown = shown?.observedGeneration === cluster.metadata.generation;
+  if (isShown && shown.message.startsWith(cause)) return shown.message;
+  return `${cause}${problem.message}`.slice(0, MESSAGE_CHARACTERS_MAX).toWellFormed();
+}
+
+function findArchiving(facts: Facts): Finding<ArchivingReason> {
+  const { backup, backupError } = facts;
+  if (backupError !== null)
+    return { status: "False", reason: "Misconfigured", message: backupError };
+  if (backup === null) return notReported(facts);
+  if (backup.shards.some(({ isEnabled }) => !isEnabled)) {
+    const message = "waiting for the nodes to restart with spec.backup";
+    return { status: "False", reason: "Starting", message };
+  }
+  const failure = quote(facts, "Archiving", ["log", "full"]);
+  if (failure !== null) return { status: "False", reason: "UploadsFailing", message: failure };
+  if (backup.shards.some(({ lagMs, logShare }) => lagMs > LAG_MS_MAX || logShare >= 0.5)) {
+    const message = "uploads don't keep up with the writes, so the archive may get a gap";
+    return { status: "False", reason: "Lagging", message };
+  }
+  const cleanup = quote(facts, "Archiving", ["list", "delete"]);
+  if (backup.shards.some(({ isListed }) => !isListed)) {
+    if (cleanup === null) return notReported(facts);
+    return { status: "False", reason: "UploadsFailing", message: cleanup };
+  }
+  if (cleanup !== null) return { status: "True", reason: "RetentionFailing", message: cleanup };
+  return { status: "True", reason: "UpToDate", message: "new writes are archived" };
+}
+
+function findRestorable(facts: Facts): Finding<RestorableReason> {
+  const { backup } = facts;
+  const failure = quote(facts, "Restorable", ["list", "full", "log"]);
+  if (backup === null || backup.shards.some(({ isListed }) => !isListed)) {
+    return { ...notReported(facts), ...(failure === null ? {} : { message: failure }) };
+  }
+  if (backup.periods.length === 0 || backup.shards.some(({ isRestorable }) => !isRestorable)) {
+    const message = failure ?? "the latest writes can't be restored until a full backup completes";
+    return { status: "False", reason: "FullBackupNeeded", message };
+  }
+  const test = lastTestOf(backup);
+  if (test?.error !== undefined) {
+    const message = `the restore test of ${test.time} failed with ${test.error}`;
+    return { status: "False", reason: "TestFailed", message };
+  }
+  if (backup.shards.some(({ hasKeyRecovery }) => !hasKeyRecovery)) {
+    const message =
+      "the archive is unreadable if the key ring's Secret is lost: set spec.backup.recoveryKeys";
+    return { status: "True", reason: "NoKeyRecovery", message };
+  }
+  return test === undefined
+    ? { status: "True", reason: "Untested", message: "no restore test has run yet" }
+    : { status: "True", reason: "Tested", message: `the restore test of ${test.time} passed` };
+}
+
+/** A standby has no nodes, so no metric shows that it has stopped following. */
+export function findStandbyProblems({ restore, restoreStatus }: Facts): readonly Problem[] {
+  if (restoreStatus?.mode !== "Follow" || restore?.type !== "running") return [];
+  const grace = { symptom: "StandbyBehind", ms: STANDBY_BEHIND_AFTER_MS };
+  return [{ reason: "StandbyBehind", message: restore.why, grace }];
+}
+
+const WARNINGS: ReadonlySet<string> = new Set<ArchivingReason | RestorableReason>([
+  ...(["Misconfigured", "UploadsFailing", "Lagging", "RetentionFailing"] as const),
+  ...(["TestFailed", "NoKeyRecovery"] as const),
+]);
+
+export function backupEvents(facts: Facts, status: KVClusterStatus): readonly EventIntent[] {
+  const warnings = (["Archiving", "Restorable"] as const).flatMap((type) => {
+    const { reason = "", message = "" } = conditionOf(status, type) ?? {};
+    const isNew = conditionOf(facts.cluster.status, type)?.reason !== reason;
+    return isNew && WARNINGS.has(reason) ? [event("BackupAtRisk", message)] : [];
+  });
+  return [...warnings, ...creationEvents(facts)];
+}
+
+/** When the store's ID is recorded. */
+function creationEvents({ cluster, clusterId }: Facts): readonly EventIntent[] {
+  const { spec, status } = cluster;
+  if (clusterId === null || status?.clusterId !== undefined || isShard(cluster)) return [];
+  if (spec.bootstrap.restore?.archive === undefined) return [];
+  if (status?.restore === undefined) {
+    const note = `the volumes already have cluster ${clusterId}, so the archive wasn't restored`;
+    return [event("RestoreSkipped", note)];
+  }
+  const { lostSecondsMax: lost, fenceError } = status.restore;
+  if (lost === undefined) return [];
+  if (lost === 0) return [event("Promoted", "the standby was promoted, and no write was lost")];
+  const fence = fenceError === undefined ? "" : `; it couldn't be asked to stop: ${fenceError}`;
+  const loss = `writes of at most ${lost} s before the promotion are lost`;
+  return [event("PromotionForced", `${loss}. Make sure that the old primary is down${fence}`)];
+}

@@ -1,0 +1,225 @@
+/** Continuous backups to a real S3 server: a lost namespace, a bad delete, and a standby. */
+import assert from "node:assert/strict";
+import { mkdtempDisposableSync, readFileSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, type TestContext, test } from "node:test";
+import type { BackupStatus } from "@kvcluster/protocol";
+import type { Condition } from "../../../operator/src/model/index.ts";
+import { type S3Server, startS3Server } from "../../integration/harness/s3-server.test-kit.ts";
+import { mustRun } from "../harness/kube.test-kit.ts";
+import { setStage } from "../harness/stage.test-kit.ts";
+import { Store } from "../harness/store.test-kit.ts";
+import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
+import { SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
+
+/** This machine, as the lab's pods reach it. */
+const HOST = "10.66.0.1";
+const LOST_MS_MAX = 10_000;
+const WAIT = { withinMs: 300_000, everyMs: 1_000 };
+const root = join(import.meta.dirname, "../../..");
+
+let s3: S3Server;
+let recoveryKey: { readonly recipient: string; readonly identity: string };
+const stage = setStage("archive", {
+  withOperator: false,
+  prepare: async ({ operator }) => {
+    // For all namespaces: its Role in a watched one would be deleted with it.
+    await operator.install([]);
+    s3 = await startS3Server({ host: HOST, tls: true });
+    using directory = mkdtempDisposableSync(join(tmpdir(), "kv-recovery-"));
+    const file = join(directory.path, "key");
+    const tool = join(root, "node/src/bin/backup-tool.ts");
+    const { recipient } = JSON.parse(await mustRun(process.execPath, [tool, "keygen", file]));
+    recoveryKey = { recipient, identity: readFileSync(file, "utf8") };
+  },
+});
+after(() => s3?.stop());
+
+function manifest(shards: number, archive?: object): object {
+  const bucket = { url: `s3://${s3.bucket}/e2e/${shards}`, endpoint: s3.endpoint, pathStyle: true };
+  const access = { credentialsSecret: "bucket", caConfigMap: "bucket" };
+  return {
+    ...SHARDED_SPEC,
+    ...(shards > 1 && { ...sharding(shards), replicas: 1 }),
+    backup: { s3: { ...bucket, ...access }, recoveryKeys: [recoveryKey.recipient] },
+    ...(archive && { bootstrap: { restore: { archive } } }),
+  };
+}
+
+async function putSecret(
+  { kube, namespace }: Store,
+  name: string,
+  stringData: object,
+): Promise<void> {
+  await kube.apply({ apiVersion: "v1", kind: "Secret", metadata: { name, namespace }, stringData });
+  // The kubelet refreshes the Secrets of a pod that has changed.
+  const mark = `e2e/secret=${Date.now()}`;
+  await kube.kubectl(["-n", namespace, "annotate", "pods", "--all", "--overwrite", mark]);
+}
+
+function giveRecoveryKey(store: Store): Promise<void> {
+  return putSecret(store, "store-recovery-key", { "recovery-key": recoveryKey.identity });
+}
+
+/** Deletes the namespace, and creates it with nothing but access to the bucket. */
+async function newSite(namespace = stage().namespace): Promise<Store> {
+  const { kube } = stage();
+  await stage().emptyNamespace(namespace);
+  await stage().makeNamespace(namespace);
+  const data = { "ca.crt": readFileSync(s3.caFile, "utf8") };
+  const metadata = { name: "bucket", namespace };
+  await kube.apply({ apiVersion: "v1", kind: "ConfigMap", metadata, data });
+  const store = new Store(kube, namespace, "store");
+  await putSecret(store, "bucket", s3.credentials);
+  return store;
+}
+
+async function reports(store: Store, type: Condition["type"], pattern: RegExp): Promise<void> {
+  const probe = async (): Promise<true | NotYet> => {
+    const { status, reason, message } = (await store.condition(type)) ?? {};
+    const text = `${status} ${reason}: ${message}`;
+    return pattern.test(text) || new NotYet(text);
+  };
+  await becomes(`${type} matches ${pattern}`, probe, WAIT);
+}
+
+async function isArchived(store: ShardedStore, timeMs: number): Promise<void> {
+  const probe = async (): Promise<true | NotYet> => {
+    const { periods } = await store.ask<BackupStatus>("/backup");
+    return (periods.at(-1)?.to.timeMs ?? 0) >= timeMs || new NotYet(JSON.stringify(periods));
+  };
+  await becomes("the archive has caught up", probe, WAIT);
+}
+
+async function kubectlKv({ name, namespace }: Store, ...words: readonly string[]): Promise<string> {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "kv-plugin-"));
+  const plugin = join(directory.path, "kubectl-kv");
+  symlinkSync(join(root, "cli/bin/kv.js"), plugin);
+  return await mustRun(plugin, [...words, name, "-n", namespace, "--yes"], {
+    timeoutMs: WAIT.withinMs,
+  });
+}
+
+type Hashes = Readonly<Record<string, string>>;
+type Write = { readonly key: string; readonly hash: string; readonly timeMs: number };
+
+async function loseNamespace(context: TestContext, shards: number): Promise<ShardedStore> {
+  await newSite();
+  const lost = await ShardedStore.create(stage(), manifest(shards));
+  await lost.ask("/start");
+  await reports(lost.parent, "Restorable", /^True Untested/);
+  await lost.rotateKey("second");
+  await lost.rotateKey("third");
+  await isArchived(lost, Date.now());
+  // Not right after an upload, which would flatter the result.
+  const { writes: before } = await lost.ask("/");
+  const hasWritten = async (): Promise<true | NotYet> =>
+    (await lost.ask("/")).writes > before + 300 || new NotYet("too few");
+  await becomes("the load continues", hasWritten, WAIT);
+  // As in a real disaster, the nodes upload nothing while they stop.
+  s3.proxy.fault = "down";
+  const lostAtMs = Date.now();
+  const writes = await lost.ask<readonly Write[]>("/writes");
+  const site = await newSite();
+  s3.proxy.fault = null;
+
+  await site.create({ ...manifest(shards) });
+  await reports(site, "Degraded", /^True RestoreFailed: pod store-plan: \w*KEY/);
+  assert.deepEqual(await site.pods(), []);
+  await giveRecoveryKey(site);
+  const restored = await ShardedStore.create(stage(), manifest(shards));
+  const hashes = await restored.ask<Hashes>("/hashes");
+  const missing = writes.filter(({ key, hash }) => hashes[key] !== hash);
+  const lostMs = lostAtMs - Math.min(lostAtMs, ...missing.map(({ timeMs }) => timeMs));
+  context.diagnostic(`lost ${missing.length} of ${writes.length} writes, of the last ${lostMs} ms`);
+  assert.ok(lostMs <= LOST_MS_MAX, `the writes of ${lostMs} ms are missing`);
+  return restored;
+}
+
+async function undoDelete(store: ShardedStore, shards: number): Promise<ShardedStore> {
+  await reports(store.parent, "Restorable", /^True/);
+  await store.ask("/fill/2");
+  const before = await store.ask<Hashes>("/hashes");
+  const toTime = new Date().toISOString();
+  await store.ask("/delete");
+  const deletedAtMs = Date.now();
+  assert.deepEqual(await store.ask("/hashes"), {});
+  await store.ask("/fill/2");
+  await isArchived(store, deletedAtMs);
+  await giveRecoveryKey(await newSite());
+  const restored = await ShardedStore.create(stage(), manifest(shards, { toTime }));
+  assert.deepEqual(await restored.ask("/hashes"), before);
+  await restored.change({ bootstrap: { restore: null } });
+  return restored;
+}
+
+async function runRestoreTest(store: ShardedStore): Promise<void> {
+  await reports(store.parent, "Restorable", /^True Untested/);
+  await store.kubectl("create", "job", "now", "--from=cronjob/store-restore-test");
+  await store.kubectl("wait", "job/now", "--for=condition=Complete", "--timeout=180s");
+  await reports(store.parent, "Restorable", /^True Tested/);
+}
+
+async function breakCredentials(store: ShardedStore): Promise<void> {
+  const { parent } = store;
+  const { failures } = await store.underLoad(async () => {
+    await putSecret(parent, "bucket", { ...s3.credentials, AWS_SECRET_ACCESS_KEY: "wrong" });
+    await reports(parent, "Archiving", /^False UploadsFailing: .*SignatureDoesNotMatch/);
+    assert.equal((await parent.condition("Ready"))?.status, "True");
+  });
+  assert.deepEqual(failures, []);
+  await store.kubectl("delete", "secret", "bucket");
+  await parent.killLeader();
+  await putSecret(parent, "bucket", s3.credentials);
+  await reports(parent, "Archiving", /^True/);
+}
+
+async function switchOver(primary: ShardedStore, shards: number, promote: string): Promise<void> {
+  const standby = await newSite(`${stage().namespace}-standby`);
+  await giveRecoveryKey(standby);
+  await standby.create({ ...manifest(shards, { follow: true }) });
+  await reports(standby, "Ready", /^True Standby/);
+  await assert.rejects(standby.change({ bootstrap: { restore: null } }), /second primary/);
+  await standby.create({ ...manifest(shards, { follow: true, promote: "Planned" }) });
+  await reports(standby, "Progressing", /waiting for the primary's demotion/);
+  const startedAtMs = Date.now();
+  await primary.ask("/fill/2");
+  const hashes = await primary.ask("/hashes");
+  if (promote === "Planned") await kubectlKv(primary.parent, "demote");
+  else await isArchived(primary, Date.now());
+  const printed = await kubectlKv(standby, "promote", ...(promote === "Forced" ? ["--force"] : []));
+  assert.match(printed, promote === "Forced" ? /at most \d+ s are lost/ : /No write was lost/);
+  const spec = manifest(shards, { follow: true, promote });
+  const promoted = await ShardedStore.create(stage(), spec, standby);
+  assert.deepEqual(await promoted.ask("/hashes"), hashes);
+  const { lostSecondsMax = -1 } = (await standby.status()).restore ?? {};
+  assert.equal(Math.sign(lostSecondsMax), promote === "Planned" ? 0 : 1);
+  assert.ok(lostSecondsMax * 1000 < Date.now() - startedAtMs);
+  await promoted.ask("/fill/1");
+  await reports(standby, "Restorable", /^True/);
+  await reports(primary.parent, "Degraded", /^True Demoted/);
+  await stage().emptyNamespace(standby.namespace);
+  await primary.roll("demoted");
+}
+
+for (const [name, shards, promote] of [
+  ["unsharded", 1, "Forced"],
+  ["three shards", 3, "Planned"],
+] as const) {
+  const options = { timeout: 900_000 };
+  let store: ShardedStore;
+  test(`${name}: the same manifest restores a deleted namespace`, options, async (context) => {
+    store = await loseNamespace(context, shards);
+  });
+  test(`${name}: a restore to a time undoes a range delete`, options, async () => {
+    store = await undoDelete(store, shards);
+  });
+  test(`${name}: the restore test passes`, options, () => runRestoreTest(store));
+  if (shards === 1) {
+    test(`${name}: bad credentials only stop the uploads`, options, () => breakCredentials(store));
+  }
+  test(`${name}: a standby takes over (${promote})`, options, () =>
+    switchOver(store, shards, promote),
+  );
+}

@@ -1,0 +1,155 @@
+/** Restores from an archive, and standbys, with an operator that is killed now and then. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
+import { clusterWith } from "../../../operator/testing/model/desired.ts";
+import { condition, ShardedStage, sharded } from "./shards.test-kit.ts";
+
+function archiving(archive?: object): Partial<KVClusterSpec> {
+  const { backup, bootstrap } = clusterWith({
+    backup: { s3: { url: "s3://backups/demo" } },
+    bootstrap: archive ? { restore: { archive } } : {},
+  }).spec;
+  assert.ok(backup);
+  return { backup, bootstrap, replicas: 1 };
+}
+
+/** @param shards in the archive */
+function begin(shards: number, spec: Partial<KVClusterSpec>, seed = 1): ShardedStage {
+  const stage = new ShardedStage({ seed });
+  stage.parent.restore.archive.shards = shards;
+  if (shards > 1) stage.world.map.restore(shards);
+  stage.parent.create(spec);
+  return stage;
+}
+
+function reaches(stage: ShardedStage, pattern: RegExp): Promise<void> {
+  return stage.until(() => pattern.test(condition(stage.parent, "Progressing")));
+}
+
+/** The first shards were restored with the recorded plan, and no others. */
+async function assertRestored(stage: ShardedStage, count: number, pattern: RegExp): Promise<void> {
+  await stage.settle();
+  const { plan } = stage.parent.cluster.status?.restore ?? {};
+  assert.match(plan ?? "none", pattern);
+  for (const [number, { restore }] of stage.world.shards.entries()) {
+    assert.equal(restore.restoredWith, number < count ? plan : undefined);
+    assert.deepEqual([restore.observe(), restore.observePlanPod()], [null, null]);
+  }
+}
+
+async function losePods(stage: ShardedStage): Promise<void> {
+  stage.isErratic = true;
+  for (let round = 0; round < 25; round += 1) {
+    await stage.round();
+    for (const { restore, random } of stage.world.shards) {
+      const pod = random.chance(0.5) ? restore.observe() : restore.observePlanPod();
+      if (pod !== null && random.chance(0.3)) restore.deletePod(pod.uid);
+    }
+  }
+  stage.isErratic = false;
+}
+
+test("a new store starts blank only after it has found the archive empty", async () => {
+  const stage = begin(0, { ...archiving(), ...sharded(2) });
+  stage.parent.restore.archive.error = "AccessDenied: no";
+  await stage.wait(3);
+  assert.match(condition(stage.parent, "Stalled"), /^True RestoreFailed: .*AccessDenied: no/);
+  assert.equal(stage.parent.kubernetes.statefulSet, null);
+  stage.parent.restore.archive.error = null;
+  await assertRestored(stage, 0, /none/);
+});
+
+test("all shards are restored with one plan, whichever pods are lost", async () => {
+  for (let seed = 1; seed <= 6; seed += 1) {
+    const count = 1 + (seed % 3);
+    const stage = begin(count, { ...archiving(), ...sharded(3) }, seed);
+    await losePods(stage);
+    await assertRestored(stage, count, /^latest/);
+  }
+});
+
+test("a sharded archive needs spec.sharding", async () => {
+  const stage = begin(2, archiving());
+  await reaches(stage, /^False RestoreFailed: the archive has 2 shards/);
+  stage.parent.editSpec(sharded(2));
+  await assertRestored(stage, 2, /^latest/);
+});
+
+test("another target discards the unfinished restore and its claim", async () => {
+  const stage = begin(1, archiving({ toRevision: 5 }));
+  const { restore, kubernetes } = stage.parent;
+  await stage.until(() => restore.observe() !== null);
+  restore.archive.error = "ARCHIVE_DAMAGED: a segment";
+  await reaches(stage, /^False RestoreFailed: pod demo-restore: ARCHIVE_DAMAGED/);
+  const claim = kubernetes.claimAt(0)?.uid;
+  restore.archive.error = null;
+  stage.parent.editSpec(archiving({ toRevision: 4 }));
+  await assertRestored(stage, 1, /^4 /);
+  assert.notEqual(kubernetes.claimAt(0)?.uid, claim);
+});
+
+test("retained volumes win over the archive, and don't need the bucket", async () => {
+  const stage = begin(0, { ...archiving(), ...sharded(2) });
+  await stage.settle();
+  const { parent } = stage;
+  const { spec, status } = parent.cluster;
+  Object.assign(parent.restore.archive, { shards: 2, error: "ECONNREFUSED: down" });
+  parent.delete();
+  await stage.wait(1);
+  parent.create(spec);
+  await assertRestored(stage, 0, /none/);
+  assert.equal(parent.cluster.status?.clusterId, status?.clusterId);
+});
+
+test("blank volumes that already exist are bootstrapped only over an empty archive", async () => {
+  for (const shards of [0, 1]) {
+    const stage = begin(shards, { replicas: 1 });
+    await stage.until(() => stage.parent.kubernetes.statefulSet !== null);
+    stage.parent.editSpec(archiving());
+    await reaches(stage, shards === 0 ? /AsSpecified/ : /spec.backup names a backup/);
+    assert.equal(stage.parent.store.bootstraps, 1 - shards);
+  }
+});
+
+test("a standby follows with every shard, and a promotion keeps its pods' work", async () => {
+  const stage = begin(3, { ...archiving({ follow: true }), ...sharded(3) });
+  const [parent, , last] = stage.world.shards;
+  await reaches(stage, /^False Standby/);
+  assert.match(condition(parent, "Ready"), /^True Standby/);
+  assert.equal(await stage.round(), 0);
+  last.restore.archive.error = "down";
+  await reaches(stage, /^True Restoring: pod demo-s2-restore hasn't caught up/);
+  last.restore.archive.error = null;
+  parent.editSpec(archiving({ follow: true, promote: "Planned" }));
+  await stage.wait(2);
+  assert.match(condition(parent, "Progressing"), /waiting for the primary's demotion/);
+  parent.restore.archive.isDemoted = true;
+  await assertRestored(stage, 3, /^planned/);
+  assert.equal(parent.log.filter((line) => /"apply".*Pod.*-restore/.test(line)).length, 3);
+  assert.equal(parent.cluster.status?.restore?.lostSecondsMax, 0);
+});
+
+test("a planned promotion can be forced, also after the primary was resharded", async () => {
+  for (const [seed, [from, to]] of (
+    [
+      [2, 3],
+      [3, 2],
+      [3, 3],
+      [1, 1],
+    ] as const
+  ).entries()) {
+    const stage = begin(to, { ...archiving({ follow: true }), ...sharded(3) }, seed);
+    const { parent } = stage;
+    parent.restore.archive.shards = from;
+    await losePods(stage);
+    await reaches(stage, /^False Standby/);
+    parent.restore.archive.shards = to;
+    parent.editSpec(archiving({ follow: true, promote: "Planned" }));
+    await stage.wait(1);
+    parent.editSpec(archiving({ follow: true, promote: "Forced" }));
+    await losePods(stage);
+    await assertRestored(stage, to, /^forced/);
+    assert.equal(parent.cluster.status?.restore?.lostSecondsMax, 7);
+  }
+});
