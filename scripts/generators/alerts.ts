@@ -20,7 +20,7 @@ function example(): KVCluster {
       resourceVersion: "1",
       creationTimestamp: "",
     },
-    spec: {},
+    spec: { backup: { s3: { url: "s3://backups/shop" } } },
   });
   if (decoded.type === "invalid") throw new Error(decoded.why);
   return decoded.cluster;
@@ -64,7 +64,8 @@ A KVCluster has a PrometheusRule with the alerts below as soon as the API server
 ServiceMonitor it has no \`KVClusterAbsent\`. The annotation \`runbook_url\` links to the runbook
 if the operator's chart has \`monitoring.runbookBaseUrl\`. \`critical\`: the store does not serve,
 or is about to lose something. "After": the state must last that long. Every series carries the
-label \`kvcluster\` with the KVCluster's name, given by its ServiceMonitor.
+label \`kvcluster\` with the KVCluster's name, given by its ServiceMonitor. The alerts on backups
+and restore tests need \`spec.backup\`.
 
 ${table(own)}
 The chart of the operator brings its own with \`monitoring.prometheusRule.enabled=true\`:

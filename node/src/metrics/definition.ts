@@ -4,14 +4,14 @@
  * codes, reasons, members; never a key, a subject or an address.
  */
 
-import type { ClientLimitName } from "@kvcluster/protocol";
+import type { ClientLimitName, ShardBackupStatus } from "@kvcluster/protocol";
 import type { AuthStats } from "../auth/index.ts";
 import type { EncryptionStats } from "../crypto/index.ts";
 import type { Identity, NodePhase, ReplicaStatus, StorageStats } from "../replica/index.ts";
 import type { AuditStats, MemoryUsage, ShardingStats, WatchStats } from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";
 
-export type MetricUnit = "seconds" | "bytes" | "entries" | "items" | "boolean" | "info";
+export type MetricUnit = "seconds" | "bytes" | "entries" | "items" | "ratio" | "boolean" | "info";
 
 /** What the reference says of a metric. */
 export interface MetricDoc {
@@ -50,6 +50,12 @@ export interface Snapshot {
   readonly limited: ReadonlyMap<ClientLimitName, number>;
   /** null unless the store has several shards. */
   readonly sharding: ShardingStats | null;
+  /** null: backups are off. Only the leader has a status. */
+  readonly backup: {
+    readonly status: ShardBackupStatus | null;
+    readonly gaps: number;
+    readonly requests: readonly { call: string; outcome: string; count: number }[];
+  } | null;
 }
 
 /** A metric whose samples are read when the page is asked for; none: it is absent from the page. */
@@ -91,6 +97,7 @@ export const items: ReturnType<typeof inUnit> = inUnit("items");
 export const entries: typeof items = inUnit("entries");
 export const bytes: typeof items = inUnit("bytes");
 export const seconds: typeof items = inUnit("seconds");
+export const ratio: typeof items = inUnit("ratio");
 export const boolean: typeof items = inUnit("boolean");
 export const info: typeof items = inUnit("info");
 

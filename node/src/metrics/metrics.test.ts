@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sampleBackupStatus } from "../../testing/archive/sample-status.ts";
 import { leaderStatus, makeSources, parseExposition } from "../../testing/metrics/metrics.ts";
 import { createMetrics, metricGroups } from "./metrics.ts";
 
@@ -197,4 +198,28 @@ test("every sample of a shard's node has its number", async () => {
       ['kvcluster_shard_move_size_bytes{shard="0"}', 40],
     ],
   );
+});
+
+test("backup metrics are absent while a node can't know them", async () => {
+  const problems = [{ task: "delete", code: "AccessDenied", message: "" }] as const;
+  const leader = { ...sampleBackupStatus(1e9), problems };
+  const scrape = async (status: typeof leader | null): Promise<string[]> => {
+    const backup = { status, gaps: 1, requests: [{ call: "put", outcome: "ok", count: 7 }] };
+    const page = await createMetrics({ ...makeSources(null), backup: () => backup }).render();
+    return page.match(/(?<=^kvcluster_backup_).*/gm) ?? [];
+  };
+  const counters = ["gaps_total 1", 'requests_total{call="put",outcome="ok"} 7'];
+  assert.deepEqual(await scrape(null), counters);
+  assert.doesNotMatch(String(await scrape({ ...leader, isListed: false })), /restorable|last_/);
+  const untested = (await scrape({ ...leader, lastTest: null })).filter((one) => /test/.test(one));
+  assert.deepEqual(untested, ["last_test_timestamp_seconds 0"]);
+  assert.deepEqual(await scrape(leader), [
+    ...["lag_seconds 2.5", "log_usage_ratio 0.01", "restorable 1"],
+    ...["restorable_since_timestamp_seconds 812800", "periods 2"],
+    ...["last_full_timestamp_seconds 985600", "last_full_size_bytes 496000000"],
+    ...["next_full_timestamp_seconds 1072000", "last_test_timestamp_seconds 928000"],
+    ...["last_test_duration_seconds 42", "last_test_failed 0"],
+    ...["log", "full", "list"].map((task) => `failing{task="${task}"} 0`),
+    ...['failing{task="delete"} 1', ...counters],
+  ]);
 });

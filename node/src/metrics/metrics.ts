@@ -11,6 +11,7 @@ import type { NodeService } from "../replica/index.ts";
 import type { WatchStats } from "../service/index.ts";
 import type { TransportStats } from "../transport/index.ts";
 import { accessMetrics, encryptionMetrics, processMetrics } from "./access-metrics.ts";
+import { backupMetrics } from "./backup-metrics.ts";
 import type { MetricDoc, PulledMetric, Sample, Snapshot } from "./definition.ts";
 import {
   createDurationHistogram,
@@ -49,6 +50,7 @@ export interface MetricsSources {
   /** The setting `sharding.shard`. Unless it's -1, every sample has it as a label. */
   readonly shard: number;
   readonly sharding: () => Snapshot["sharding"];
+  readonly backup: () => Snapshot["backup"];
 }
 
 export interface Metrics extends MetricsPage, RequestMetrics {
@@ -86,6 +88,7 @@ const pulledGroups: readonly { readonly title: string; readonly metrics: PulledM
   { title: "Memory budget", metrics: [...memoryMetrics] },
   { title: "Peers", metrics: [...peerMetrics] },
   { title: "Sharding", metrics: [...shardMetrics] },
+  { title: "Backups", metrics: [...backupMetrics] },
   { title: "Access", metrics: [...accessMetrics] },
   { title: "Encryption", metrics: [...encryptionMetrics] },
 ];
@@ -122,6 +125,7 @@ function takeSnapshot(sources: MetricsSources): Snapshot {
     limited: sources.limited(),
     audit: sources.audit(),
     sharding: sources.sharding(),
+    backup: sources.backup(),
   };
 }
 

@@ -146,6 +146,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     audit: () => audit?.stats() ?? null,
     shard: config.sharding.shard,
     sharding: () => shardingStats(node.shards.current()),
+    backup: () => node.backupStats(),
   });
   metrics = made;
   const keeping = setInterval(() => made.keepHistory(Date.now()), HISTORY_TICK_MS).unref();
@@ -224,6 +225,7 @@ async function serveReason(
     audit: () => audit?.stats() ?? null,
     shard: setup.config.sharding.shard,
     sharding: () => null,
+    backup: () => null,
   });
   return await startServers(setup, { service, auth, metrics });
 }

@@ -243,6 +243,7 @@ export function makeSources(status: (() => ReplicaStatus) | null): MetricsSource
     audit: () => ({ entries: 50, lost: 6, isFailing: true, sealed: null }),
     shard: -1,
     sharding: () => null,
+    backup: () => null,
   };
 }
 

@@ -77,6 +77,26 @@ const slowReads = histogram(
   1,
 );
 
+/** Backup metrics of the leader, by the end of their names. */
+function backup<T>(values: Record<string, T>, pod = "store-0"): Record<string, T> {
+  return Object.fromEntries(
+    Object.entries(values).map(([name, one]) => [of(`kvcluster_backup_${name}`, pod), one]),
+  );
+}
+
+const DAY = 86_400;
+const healthyBackup = backup({
+  lag_seconds: steady(4),
+  log_usage_ratio: steady(0.01),
+  restorable: steady(1),
+  periods: steady(2),
+  gaps_total: steady(1),
+  restorable_since_timestamp_seconds: steady(-DAY),
+  next_full_timestamp_seconds: steady(600),
+  // The clock starts at 0, so a time before that stands for "never".
+  last_test_timestamp_seconds: steady(-1000 * DAY),
+});
+
 function healthyPod(pod: string, voters: number): Record<string, string> {
   return {
     [of("up", pod)]: steady(1),
@@ -99,6 +119,7 @@ function healthyPod(pod: string, voters: number): Record<string, string> {
     [of("kvcluster_auth_files_stale", pod, { source: "policies" })]: steady(0),
     [of("kvcluster_audit_failing", pod)]: steady(0),
     [of("kvcluster_audit_entries_lost_total", pod)]: steady(0),
+    ...(pod === "store-0" ? healthyBackup : {}),
     ...syncs(pod, 0.005),
     ...writes(pod, 0.1),
   };
@@ -247,8 +268,36 @@ const shardScenarios: readonly Scenario[] = [
   },
 ];
 
+function firesAfter(minute: number, alert: string, ill: Scenario["ill"]): Scenario {
+  return { alert, ill, quietAt: minute - 1, firesAt: minute + 1 };
+}
+
+const backupScenarios: readonly Scenario[] = [
+  firesAfter(9, "KVClusterBackupLagging", backup({ lag_seconds: growing(60) })),
+  firesAfter(6, "KVClusterBackupLogFilling", backup({ log_usage_ratio: "0.5x5 0.6x54" })),
+  firesAfter(30, "KVClusterBackupAbsent", backup({ lag_seconds: null })),
+  firesAfter(6, "KVClusterBackupGap", backup({ gaps_total: "0x5 1x54" })),
+  firesAfter(6, "KVClusterBackupGap", backup({ restorable_since_timestamp_seconds: "_x6 300x54" })),
+  // A change of the leader doesn't restart the wait.
+  firesAfter(30, "KVClusterBackupNotRestorable", {
+    ...backup({ restorable: "0x19 stale" }),
+    ...backup({ restorable: "_x21 0x39" }, "store-1"),
+  }),
+  firesAfter(31, "KVClusterFullBackupOverdue", backup({ next_full_timestamp_seconds: "-7200x60" })),
+  firesAfter(30, "KVClusterBackupRetentionFailing", {
+    [of("kvcluster_backup_failing", "store-0", { task: "delete" })]: steady(1),
+  }),
+  firesAfter(6, "KVClusterRestoreTestFailed", backup({ last_test_failed: "0x5 1x54" })),
+  firesAfter(
+    31,
+    "KVClusterRestoreTestOverdue",
+    backup({ restorable_since_timestamp_seconds: steady(-8 * DAY) }),
+  ),
+];
+
 export const scenarios: readonly Scenario[] = [
   ...shardScenarios,
+  ...backupScenarios,
   {
     alert: "KVClusterAbsent",
     ill: { ...withoutStats, ...everyPod("up", steady(0)) },

@@ -44,7 +44,8 @@ function write(name: string, content: Json): string {
   return path;
 }
 
-const groups = clusterRuleGroups(inputsWith());
+const backup = { s3: { url: "s3://backups/shop" } };
+const groups = clusterRuleGroups(inputsWith({ backup }));
 const rules = write("cluster.json", { groups });
 const operatorRules = write("operator.json", { groups: operatorRuleGroups });
 
@@ -158,7 +159,7 @@ test("nothing fires on a healthy store, a single node, a roll, or one of five aw
 });
 
 function sharded(...states: readonly ("Active" | "Starting" | "Removing")[]): DesiredInputs {
-  const inputs = inputsWith({ sharding: { shards: states.length, prefixes: [""] } });
+  const inputs = inputsWith({ backup, sharding: { shards: states.length, prefixes: [""] } });
   const shards = states.map((state, number) => ({ number, state, name: "", available: true }));
   const status = { sharding: { ready: "", mapVersion: 1, shards } };
   return { ...inputs, cluster: { ...inputs.cluster, status } };

@@ -11,7 +11,7 @@ import {
 } from "./series.ts";
 
 /** Each shard has its own leader and quorum. An unsharded store's series lack the label. */
-const SHARD = "{{ with $labels.shard }} (shard {{ . }}){{ end }}";
+export const SHARD = "{{ with $labels.shard }} (shard {{ . }}){{ end }}";
 
 /** Voters that serve; zero, not absent, when there is none. */
 function servingVoters(of: Series): string {

@@ -224,6 +224,31 @@ function storage(of: Series): Row {
   };
 }
 
+function backups(of: Series): Row {
+  const age = (name: string): string => `time() - min(${of(name)} > 0)`;
+  return {
+    title: "Backups",
+    panels: [
+      seconds("Archive lag", "A restore would lose the writes of this period.", [
+        perPod(of("kvcluster_backup_lag_seconds")),
+      ]),
+      share("Unarchived log", "Share of the log's limit. At 100 %, the archive gets a gap.", [
+        perPod(of("kvcluster_backup_log_usage_ratio")),
+      ]),
+      seconds("Age of backups", "Time since the last full backup and the last restore test.", [
+        { expression: age("kvcluster_backup_last_full_timestamp_seconds"), legend: "full backup" },
+        { expression: age("kvcluster_backup_last_test_timestamp_seconds"), legend: "restore test" },
+      ]),
+      perSecond("Object store requests", "By call and outcome.", [
+        {
+          expression: `sum by (call, outcome) (${rate(of("kvcluster_backup_requests_total"))})`,
+          legend: "{{call}} {{outcome}}",
+        },
+      ]),
+    ],
+  };
+}
+
 function processes(of: Series): Row {
   return {
     title: "Processes",
@@ -251,6 +276,7 @@ function dashboardRows(cluster: KVCluster): readonly Row[] {
     leases(shardSeriesOf(cluster, "|0")),
     consensus(of),
     storage(of),
+    ...(cluster.spec.backup === undefined ? [] : [backups(of)]),
     processes(of),
   ];
 }

@@ -16,7 +16,8 @@ import { buildPrometheusRule, clusterAlerts, clusterRuleGroups } from "./prometh
 import { buildServiceMonitor } from "./service-monitor.ts";
 
 const root = join(import.meta.dirname, "../../../../..");
-const cluster = clusterWith({ sharding: { prefixes: ["users/"] } });
+const backup = { s3: { url: "s3://backups/shop" } };
+const cluster = clusterWith({ backup, sharding: { prefixes: ["users/"] } });
 const ownAlerts = Object.values(clusterAlerts(cluster)).flat();
 const alerts = [...ownAlerts, ...operatorAlerts];
 
@@ -207,4 +208,13 @@ test("an alert links to its runbook by a whole address, or names the file", () =
   const defaults = { ...inputs.defaults, runbookBaseUrl: "https://wiki.example/kv/" };
   const link = '"runbook_url":"https://wiki.example/kv/KVClusterNoLeader.md"';
   assert.ok(rulesOf({ ...inputs, defaults }).includes(link));
+});
+
+test("backup alerts need spec.backup, and a restore test is overdue a day after its period", () => {
+  assert.doesNotMatch(rulesOf(inputsWith()), /kvcluster_backup/);
+  const daysOf = (spec: JsonObject): string | undefined =>
+    /in the last (\d+) days/.exec(rulesOf(inputsWith({ backup: { ...backup, test: spec } })))?.[1];
+  const schedules = ["0 5 * * *", "0 5 * * 0", "0 5 1 * *", "0 5 31 * *", "0 5 1 1 *"];
+  assert.equal(String(schedules.map((schedule) => daysOf({ schedule }))), "2,8,32,63,367");
+  assert.equal(daysOf({ enabled: false }), undefined);
 });

@@ -6,6 +6,7 @@ import { childNames } from "../../names.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import { childMetadata } from "../metadata.ts";
 import { type Alert, ruleGroups } from "./alert.ts";
+import { backupAlerts } from "./backup-alerts.ts";
 import {
   ABSENCE_ALERT,
   auditAlerts,
@@ -23,6 +24,7 @@ export function clusterAlerts(cluster: KVCluster): Readonly<Record<string, reado
     "kvcluster-keys": keyAlerts(cluster),
     "kvcluster-audit": auditAlerts(cluster),
     "kvcluster-shards": shardAlerts(cluster),
+    ...(cluster.spec.backup && { "kvcluster-backups": backupAlerts(cluster) }),
   };
 }
 
@@ -33,7 +35,7 @@ function isScraped({ cluster, capabilities }: DesiredInputs): boolean {
 /** The `groups`; none while the KVCluster is to have no nodes, whose absence is meant. */
 export function clusterRuleGroups(inputs: DesiredInputs): readonly Json[] {
   const { cluster, defaults } = inputs;
-  if (cluster.spec.replicas === 0) return [];
+  if (cluster.spec.replicas === 0 || cluster.status?.restore?.mode === "Follow") return [];
   const groups = Object.entries(clusterAlerts(cluster)).map(([name, alerts]) => [
     name,
     alerts.filter((alert) => isScraped(inputs) || alert.name !== ABSENCE_ALERT),
