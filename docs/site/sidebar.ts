@@ -37,6 +37,8 @@ const groups: readonly Group[] = [
       "operations/volumes.md",
       "operations/recreate.md",
       "operations/backup.md",
+      "operations/archive.md",
+      "operations/archive-kubernetes.md",
       "operations/recovery.md",
       "operations/encryption-keys.md",
       "operations/conditions.md",

@@ -1,0 +1,163 @@
+/** Continuous backups as a user meets them: through `make run` and `kv`. */
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { test } from "node:test";
+import type { KVStoreClient } from "@kvcluster/client";
+import { liveEntries } from "../../../cli/src/backup/prefix-plan.ts";
+import { runCli } from "../../../cli/src/program.ts";
+import {
+  connect,
+  contentsOf,
+  launch,
+  outputOf,
+  recoveryKeyOf,
+  shellOf,
+} from "./archived.test-kit.ts";
+import { eventually, kv, type LocalRun, makeDirectory } from "./launched.test-kit.ts";
+
+/** Writes 1,200 keys: directories, keys that are partitions of their own, and binary keys. */
+async function fill(client: KVStoreClient): Promise<void> {
+  for (const prefix of "a/ a/b/ c d/ e/ f/ m/ n/ o/ x/ y/ z/".split(" ")) {
+    const keys = Array.from({ length: 100 }, (_, at) =>
+      Buffer.from([...Buffer.from(prefix), 100 + at]),
+    );
+    await client.batch(
+      keys.map((key) => ({ type: "put", key, value: "old" })),
+      { atomic: false },
+    );
+  }
+}
+
+async function startPrimary(SHARDS: string) {
+  const ARCHIVE = `file://${makeDirectory()}`;
+  const primary = await launch({ ARCHIVE, SHARDS });
+  const client = await connect(primary);
+  await fill(client);
+  if (SHARDS !== "1")
+    for (const move of ["m/ 1", "z/ 2"]) await outputOf(primary, `shards move ${move}`);
+  await outputOf(primary, "backup now");
+  return { primary, client, ARCHIVE, RECOVERY_KEY: recoveryKeyOf(primary) };
+}
+
+/** Returns the present revision, once it's restorable. */
+async function archived(client: KVStoreClient): Promise<number> {
+  const revision = Math.max(
+    ...(await client.admin.backupStatus()).shards.map((one) => one.revision),
+  );
+  await eventually("it's archived", async () =>
+    (await client.admin.backupStatus()).periods.some(({ to }) => to.revision >= revision),
+  );
+  return revision;
+}
+
+/** Runs `kv` at a terminal, and answers yes after `meanwhile`. */
+async function confirmAfter(local: LocalRun, command: string, meanwhile: () => Promise<unknown>) {
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
+  let output = "";
+  const stdout = new PassThrough().on("data", (chunk) => {
+    output += chunk;
+  });
+  const ended = runCli(command.split(" "), { stdin, stdout, stderr: stdout, env: shellOf(local) });
+  await eventually("it asks or fails", () => /y\/N|kv: /.test(output));
+  await meanwhile();
+  stdin.end("y\n");
+  return { code: await ended, output };
+}
+
+for (const shards of ["1", "3"]) {
+  test(`SHARDS=${shards}: an undo spares later writes, and a restore goes back exactly`, async () => {
+    const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
+    const [before, revision] = [await contentsOf(client), await archived(client)];
+    await client.deleteRange({ start: "a", end: "n" }, { atomic: false });
+    for (const key of ["z/d", "z/e", "z/new", "z/newer"]) await client.set(key, "bad");
+    await archived(client);
+    assert.match(await outputOf(primary, "backup changes --deletes --prefix m/"), / 0 +100 +m\/d/);
+    const undo = `backup restore-prefix --all --mode mirror --to ${revision}`;
+    assert.match((await kv(undo.split(" "), { env: shellOf(primary) })).stderr, /with --yes/);
+    const raced = ["a/d", "z/d", "z/new"];
+    const { code, output } = await confirmAfter(primary, undo, () =>
+      Promise.all(raced.map((key) => client.set(key, "later"))),
+    );
+    assert.equal(code, 4, output);
+    assert.match(output, /changed 701 keys\nkv: skipped 3 keys/);
+    for (const key of raced) assert.equal((await client.get(key))?.text(), "later");
+    assert.equal(JSON.parse(await outputOf(primary, `${undo} --yes --json`)).written, 3);
+    assert.deepEqual(await contentsOf(client), before);
+    await client.deleteRange({ prefix: "z/" });
+    await primary.interrupt();
+    assert.match(primary.output, /The archive has all writes/);
+    assert.match(await outputOf(primary, "backup test"), /passed: restored and checked 1100 keys/);
+
+    const keyless = await launch({ ARCHIVE });
+    assert.equal(await keyless.ended(), 1);
+    assert.match(keyless.output, /Set RECOVERY_KEY/);
+    const restored = await launch({
+      ...keyless.env,
+      RECOVERY_KEY,
+      RESTORE: ARCHIVE,
+      RESTORE_TO: String(revision),
+    });
+    assert.deepEqual(await contentsOf(await connect(restored)), before);
+    await restored.interrupt();
+    await (await launch(restored.env)).shows(/has a cluster already/);
+    // The same recovery key opens the new timeline.
+    assert.match(
+      await outputOf(restored, `backup test --recovery-key ${RECOVERY_KEY}`),
+      /1200 keys/,
+    );
+  });
+
+  test(`SHARDS=${shards}: a planned switch under a writer loses nothing`, async () => {
+    const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
+    const standby = await launch({ FOLLOW: ARCHIVE, ARCHIVE, RECOVERY_KEY });
+    await standby.shows(/has caught up/);
+    const writers = ["a", "m", "z"].map(async (prefix) => {
+      for (let at = 0; ; at += 1) await client.set(`${prefix}/${at}`, "new");
+    });
+    const [promoted] = await Promise.all([
+      outputOf(standby, "promote"),
+      outputOf(primary, "demote"),
+      ...writers.map((writer) => assert.rejects(writer, { code: "DEMOTED" })),
+    ]);
+    assert.match(promoted, /No write was lost/);
+    const successor = await connect(standby);
+    assert.deepEqual(await contentsOf(successor), await contentsOf(client));
+    await successor.set("z/after", "switch");
+    await Promise.all([primary.interrupt(), standby.interrupt()]);
+  });
+}
+
+test("a standby stays one after a restart, and a forced promotion fences the primary", async () => {
+  const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
+  const killed = await launch({ FOLLOW: ARCHIVE, RECOVERY_KEY });
+  await killed.shows(/has caught up/);
+  killed.child.kill("SIGKILL");
+  await killed.ended();
+  assert.match(
+    (await kv(["promote", "--force"], { env: shellOf(killed) })).stderr,
+    /isn't running/,
+  );
+  const standby = await launch({ ...killed.env, FOLLOW: "", RECOVERY_KEY: "" });
+  await standby.shows(/has caught up/);
+  const before = await contentsOf(client);
+  await primary.interrupt();
+  assert.match(await outputOf(standby, "promote --force"), /are lost: at most/);
+  assert.deepEqual(await contentsOf(await connect(standby)), before);
+  const returned = await launch({ ...primary.env, ARCHIVE: "" });
+  await returned.isUp();
+  await eventually("it's fenced", async () =>
+    /read-only/.test(await outputOf(returned, "backup status")),
+  );
+  await Promise.all([returned.interrupt(), standby.interrupt()]);
+});
+
+test("an undo reads each live key once, although the store is compacted meanwhile", async (t) => {
+  const local = await launch({});
+  const client = await connect(local);
+  await fill(client);
+  const entries = liveEntries(client, "", t.signal);
+  await entries.next();
+  await client.compact((await client.set("a/d", "new")).revision);
+  assert.equal((await Array.fromAsync(entries)).length, 1_199);
+  await local.interrupt();
+});
