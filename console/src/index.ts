@@ -14,6 +14,7 @@ import "./pages/coordination/coordination.css";
 import "./pages/data/data.css";
 import "./pages/data/time-travel.css";
 import "./pages/security/security.css";
+import "./pages/backups/backups.css";
 import { start } from "./start.tsx";
 
 start();

@@ -46,3 +46,10 @@ export function formatTime(atMs: number): string {
   const at = new Date(atMs);
   return [at.getHours(), at.getMinutes(), at.getSeconds()].map(twoDigits).join(":");
 }
+
+/** `2026-03-01 03:06:41` on this machine's clock. */
+export function formatDateTime(atMs: number): string {
+  const at = new Date(atMs);
+  const date = [at.getFullYear(), at.getMonth() + 1, at.getDate()].map(twoDigits).join("-");
+  return `${date} ${formatTime(atMs)}`;
+}

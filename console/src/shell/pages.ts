@@ -58,6 +58,13 @@ export const pages: readonly Page[] = [
     needs: "admin",
     Shown: lazy(() => import("../pages/security/security-page.tsx").then((it) => it.SecurityPage)),
   },
+  {
+    name: "backups",
+    title: "Backups",
+    icon: "clock",
+    needs: "admin",
+    Shown: lazy(() => import("../pages/backups/backups-page.tsx").then((it) => it.BackupsPage)),
+  },
 ];
 
 /** What the person is offered. */

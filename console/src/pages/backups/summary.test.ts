@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ShardBackupStatus } from "@kvcluster/protocol";
+import { sampleBackupStatus } from "../../../../node/testing/archive/sample-status.ts";
+import { findBackupProblems, summarize } from "./summary.ts";
+
+const nowMs = new Date(2026, 0, 10, 12).getTime();
+const healthy = sampleBackupStatus(nowMs);
+
+function judge(...changes: readonly Partial<ShardBackupStatus>[]): string[] {
+  const shards = changes.map((change, shard) => ({ ...healthy, shard, ...change }));
+  const status = { timeline: "", periods: healthy.periods, shards };
+  const findings = findBackupProblems(status, nowMs);
+  const { tone, sentence } = summarize(status, findings);
+  return [`${tone}: ${sentence}`, ...findings.map(({ message }) => message)];
+}
+
+test("the summary promises only what is known to be restorable", () => {
+  assert.deepEqual(judge({}), ["ok: Restorable to any moment since 2026-01-08 08:00:00"]);
+  assert.equal(judge({ lagMs: 400_000 })[0], "warn: Restorable only until 2026-01-10 12:00:00");
+  assert.deepEqual(judge({}, { isListed: false, isRestorable: false }), [
+    "warn: The leader hasn’t listed the archive yet",
+  ]);
+});
+
+test("a demotion is shown even if backups are off", () => {
+  assert.deepEqual(judge({ isEnabled: false, hasKeyRecovery: false, demotedAt: 0 }), [
+    "warn: Continuous backups are off",
+    "The store is demoted",
+  ]);
+});
+
+test("each problem is listed once with its shards, the most severe first", () => {
+  const problems = [{ task: "delete", code: "AccessDenied", message: "" }] as const;
+  assert.deepEqual(judge({ problems }, { problems }, { isEnabled: false }), [
+    "bad: Backups need attention",
+    "Backups are off (shard 2)",
+    "Deletes fail with AccessDenied (shards 0, 1)",
+  ]);
+});

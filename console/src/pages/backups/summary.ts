@@ -1,0 +1,126 @@
+/** Judges the state of backups. Pure. */
+import type { Finding } from "@kvcluster/client/health";
+import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
+import { formatDateTime } from "../../components/formats.ts";
+
+/** As in the alerts. */
+const LAG_MS_MAX = 300_000;
+const FULL_DELAY_MS_MAX = 7_200_000;
+
+interface Rule extends Finding {
+  readonly applies: (shard: ShardBackupStatus, nowMs: number) => boolean;
+}
+
+const RULES: readonly Rule[] = [
+  {
+    applies: ({ isEnabled }) => !isEnabled,
+    severity: "critical",
+    message: "Backups are off",
+    impact: "A restore needs the archives of all shards.",
+    remedy: "Give all nodes the same backup.url, or wait for the rolling update.",
+  },
+  {
+    applies: ({ isListed, isRestorable }) => isListed && !isRestorable,
+    severity: "critical",
+    message: "The latest writes can’t be restored",
+    impact: "No full backup has completed since archiving began, or since the last gap.",
+    remedy: "The leader takes one as soon as it can reach the archive.",
+  },
+  {
+    applies: ({ logShare }) => logShare > 0.5,
+    severity: "critical",
+    message: "The archive is about to get a gap",
+    impact: "Unarchived entries use more than half of the log’s limit.",
+    remedy: "Restore access to the archive, and pause bulk writes.",
+  },
+  {
+    applies: ({ lastTest }) => lastTest !== null && lastTest.error !== "",
+    severity: "critical",
+    message: "The last restore test failed",
+    impact: "A real restore would probably fail, too.",
+    remedy: "Read the test’s log. If an object is damaged, back up now, and test again.",
+  },
+  {
+    applies: ({ lagMs }) => lagMs > LAG_MS_MAX,
+    severity: "warning",
+    message: "The archive is more than five minutes behind",
+    impact: "A restore would lose the writes since then.",
+    remedy: "Check the connection from the leader to the archive.",
+  },
+  {
+    applies: ({ nextFullMs }, nowMs) => nowMs - (nextFullMs ?? nowMs) > FULL_DELAY_MS_MAX,
+    severity: "warning",
+    message: "A full backup is overdue",
+    impact: "A restore must replay more entries, so it takes longer.",
+    remedy: "Check for failing uploads and frequent leader changes.",
+  },
+  {
+    applies: ({ demotedAt }) => demotedAt !== null,
+    severity: "warning",
+    message: "The store is demoted",
+    impact: "It rejects writes with DEMOTED, so that a standby can take over.",
+    remedy: "Send clients to the standby. Only if none was promoted, undo this with kv promote.",
+  },
+  {
+    applies: ({ isEnabled, hasKeyRecovery }) => isEnabled && !hasKeyRecovery,
+    severity: "warning",
+    message: "There is no recovery key",
+    impact: "If the key ring is lost, nobody can read the archive.",
+    remedy: "Create a key, keep it elsewhere, and add its public key to backup.recoveryKeys.",
+    command: "kv backup keygen recovery.key",
+  },
+];
+
+const TASKS: Readonly<Record<BackupProblem["task"], string>> = {
+  log: "Uploads",
+  full: "Full backups",
+  list: "Listings",
+  delete: "Deletes",
+};
+
+function findingOf({ task, code, message }: BackupProblem): Finding {
+  return {
+    severity: "warning",
+    message: `${TASKS[task]} fail with ${code}`,
+    impact: message,
+    remedy: "Check the archive and the credentials. The leader retries by itself.",
+  };
+}
+
+/** The most severe come first. A problem of several shards is listed once. */
+export function findBackupProblems({ shards }: BackupStatus, nowMs: number): readonly Finding[] {
+  const isOff = shards.every(({ isEnabled }) => !isEnabled);
+  const found = new Map<string, { finding: Finding; numbers: number[] }>();
+  for (const shard of shards) {
+    const broken = RULES.slice(isOff ? 1 : 0).filter(({ applies }) => applies(shard, nowMs));
+    for (const finding of [...shard.problems.map(findingOf), ...broken]) {
+      const numbers = [...(found.get(finding.message)?.numbers ?? []), shard.shard];
+      found.set(finding.message, { finding, numbers });
+    }
+  }
+  return Array.from(found.values(), ({ finding, numbers }) => {
+    if (numbers.length === shards.length) return finding;
+    const where = `${numbers.length === 1 ? "shard" : "shards"} ${numbers.join(", ")}`;
+    return { ...finding, message: `${finding.message} (${where})` };
+  }).sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
+}
+
+export function summarize(
+  { shards, periods }: BackupStatus,
+  [worst]: readonly Finding[],
+): { readonly tone: "ok" | "warn" | "bad"; readonly sentence: string } {
+  if (shards.every(({ isEnabled }) => !isEnabled))
+    return { tone: "warn", sentence: "Continuous backups are off" };
+  if (worst?.severity === "critical") return { tone: "bad", sentence: "Backups need attention" };
+  if (shards.some(({ isListed }) => !isListed))
+    return { tone: "warn", sentence: "The leader hasn’t listed the archive yet" };
+  const last = periods.at(-1);
+  if (last === undefined) return { tone: "warn", sentence: "Nothing can be restored yet" };
+  const isBehind = shards.some(
+    ({ lagMs, problems }) => lagMs > LAG_MS_MAX || problems.some(({ task }) => task === "log"),
+  );
+  const sentence = isBehind
+    ? `Restorable only until ${formatDateTime(last.to.timeMs)}`
+    : `Restorable to any moment since ${formatDateTime(last.from.timeMs)}`;
+  return { tone: worst === undefined ? "ok" : "warn", sentence };
+}
