@@ -223,3 +223,23 @@ for (const [name, shards, promote] of [
     switchOver(store, shards, promote),
   );
 }
+
+test("a directory and the retained key ring restore a lost volume", {
+  timeout: 600_000,
+}, async () => {
+  const { kube, namespace } = await newSite();
+  await kube.apply({
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "archives", namespace },
+    spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "512Mi" } } },
+  });
+  const backup = { persistentVolumeClaim: { claimName: "archives", path: "shop/store" } };
+  const store = await ShardedStore.create(stage(), { replicas: 1, backup });
+  await reports(store.parent, "Restorable", /^True NoKeyRecovery/);
+  await store.ask("/fill/1");
+  await isArchived(store, Date.now());
+  await store.kubectl("delete", "kvc/store", "pvc/data-store-0");
+  await ShardedStore.create(stage(), { replicas: 1, backup });
+  await store.assertNothingLost();
+});
