@@ -72,9 +72,11 @@ export const suites: readonly Suite[] = [
   },
   { name: "cluster", tier: "test-integration" },
   { name: "sharding", tier: "test-integration" },
+  { name: "archive", tier: "test-integration", findObstacle: needs("micromamba") },
   { name: "local", tier: "test-integration" },
   { name: "console", tier: "test-integration", findObstacle: whyNoBrowser },
   { name: "etcd", tier: "test-integration", findObstacle: needs("etcd", "etcdctl") },
+  { name: "s3", tier: "test-integration", findObstacle: needs("micromamba") },
   { name: "security", tier: "test-integration" },
   { name: "operator-process", tier: "test-integration" },
 

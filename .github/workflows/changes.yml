@@ -47,4 +47,8 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
+      # For the S3 server.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: make e2e

@@ -91,6 +91,9 @@ const homes: Readonly<Record<string, RegExp>> = {
   fastify: /^(node\/src\/api\/http\/|scripts\/generators\/openapi\.ts$)/,
   jsonwebtoken: /^(node\/src\/auth|client\/src)\//,
   "prom-client": /^(node\/src\/metrics|operator\/src\/controller)\//,
+  "@aws-sdk/client-s3": /^node\/src\/backup\/stores\/s3-/,
+  "age-encryption": /^node\/src\/backup\//,
+  croner: /^node\/src\/backup\//,
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };
 

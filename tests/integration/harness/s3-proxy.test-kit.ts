@@ -20,6 +20,7 @@ export type S3Fault =
   | "silent"
   | "5xx"
   | "denied-deletes"
+  | "wrong-region"
   | "lost-response"
   | "stalled-body"
   | "truncated-body"
@@ -63,6 +64,12 @@ export class S3Proxy {
     const upload = await buffer(incoming);
     if (fault === "silent") return;
     if (fault === "5xx") return refuse(response, 503, "ServiceUnavailable");
+    if (fault === "wrong-region")
+      return refuse(
+        response.setHeader("x-amz-bucket-region", "eu-west-1"),
+        301,
+        "PermanentRedirect",
+      );
     if (fault === "denied-deletes" && call === "delete")
       return refuse(response, 403, "AccessDenied");
     if (fault === "corrupt-upload") flipBit(upload);
@@ -73,7 +80,8 @@ export class S3Proxy {
       request(options, resolve).on("error", reject).end(upload);
     });
     const body = await buffer(upstream);
-    if (fault === "lost-response") throw new Error(fault);
+    const isLost = fault === "lost-response" || (fault === "truncated-body" && body.length === 0);
+    if (isLost) throw new Error(fault);
     if (fault === "corrupt-body" && call === "get" && upstream.statusCode === 200) flipBit(body);
     response.writeHead(upstream.statusCode ?? 502, upstream.headers);
     const half = body.subarray(0, body.length >> 1);

@@ -156,12 +156,15 @@ async function createBucket(port: number, keys: S3Credentials): Promise<void> {
       secretAccessKey: keys.AWS_SECRET_ACCESS_KEY,
     },
     maxAttempts: 1,
-    requestHandler: { socketTimeout: 20_000 },
+    requestHandler: { socketTimeout: 1500 },
   });
-  const create = new CreateBucketCommand({ Bucket: BUCKET });
-  await eventually("the bucket exists", () => client.send(create), { everyMs: 200 });
+  const create = (): Promise<unknown> =>
+    client
+      .send(new CreateBucketCommand({ Bucket: BUCKET }))
+      .catch((error) => /^BucketAlready/.test(error.name) || Promise.reject(error));
+  await eventually("the bucket exists", create, { everyMs: 200 });
   const put = new PutObjectCommand({ Bucket: BUCKET, Key: "ready", Body: "ready" });
-  // A new SeaweedFS accepts one object, and may then block while its master warms up.
+  // A new SeaweedFS accepts one object, then none for 15 s (findings/seaweedfs-warm-up.sh).
   await eventually("the bucket accepts objects", () => client.send(put));
   await eventually("the bucket accepts more objects", () => client.send(put));
   client.destroy();

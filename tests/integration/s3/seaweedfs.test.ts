@@ -1,0 +1,72 @@
+/** The S3 store against SeaweedFS over TLS, with faults between them. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, afterEach, test } from "node:test";
+import { promisify } from "node:util";
+import { openStore } from "../../../node/src/backup/stores/open-store.ts";
+import { bundleFiles, forNode } from "../../../scripts/bundle.ts";
+import { startS3Server } from "../harness/s3-server.test-kit.ts";
+import { testServer } from "./server-contract.test-kit.ts";
+
+const BYTES = Buffer.from("some bytes");
+const server = await startS3Server({ tls: true });
+const { proxy } = server;
+const store = openStore(server.url("faults"));
+await store.put("a", BYTES);
+after(() => server.stop());
+afterEach(() => {
+  proxy.fault = null;
+});
+
+testServer("SeaweedFS", server);
+
+for (const [fault, code] of [
+  ["down", "ECONNRESET"],
+  ["lost-response", "ECONNRESET"],
+  ["truncated-body", "ECONNRESET"],
+  ["5xx", "ServiceUnavailable"],
+] as const) {
+  test(`${fault}: a call is tried three times, and always fails with the same text`, async () => {
+    let count = 0;
+    proxy.fault = () => (count++ % 2 === 0 ? fault : null);
+    assert.deepEqual(await store.get("a"), BYTES);
+    assert.equal((await store.list("")).objects.length, 1);
+    await store.put("a", BYTES);
+    proxy.fault = fault;
+    const before = proxy.requests.get;
+    const { message } = await store.get("b").catch((error) => error);
+    assert.equal(proxy.requests.get - before, 3);
+    await assert.rejects(store.get("a"), { name: "ArchiveError", code, message });
+  });
+}
+
+test("a silent server and a stalled body time out", async () => {
+  const impatient = openStore(server.url("faults"), { idleMsMax: 200 });
+  for (const fault of ["silent", "stalled-body"] as const) {
+    proxy.fault = fault;
+    await assert.rejects(impatient.get("a"), { code: "ETIMEDOUT" });
+    await assert.rejects(impatient.list(""), { code: "ETIMEDOUT" });
+  }
+});
+
+test("a denied delete and an unknown CA have their own codes", async () => {
+  proxy.fault = "denied-deletes";
+  await assert.rejects(store.delete("a"), { code: "AccessDenied" });
+  const untrusting = openStore(server.url("faults", { caFile: null }));
+  await assert.rejects(untrusting.get("a"), { code: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" });
+});
+
+test("the bundle loads the SDK on demand, reads AWS_* and leaves nothing running", async () => {
+  const cwd = join(server.credentialsDirectory, "bundle");
+  await bundleFiles(["node/src/backup/stores/open-store.ts"], cwd, forNode);
+  assert.ok(!readFileSync(join(cwd, "open-store.js"), "utf8").includes("@aws-sdk"));
+  const script = `const { openStore } = await import("./open-store.js");
+    const bytes = await openStore("s3://${server.bucket}/faults?caFile=../ca.pem").get("a");
+    const active = process.getActiveResourcesInfo().filter((name) => /TCP|Timeout/.test(name));
+    console.log(String(bytes), active);`;
+  const env = { ...server.credentials, AWS_ENDPOINT_URL: server.endpoint };
+  const output = await promisify(execFile)(process.execPath, ["-e", script], { cwd, env });
+  assert.deepEqual({ ...output }, { stdout: `${BYTES} []\n`, stderr: "" });
+});
