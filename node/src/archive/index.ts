@@ -5,6 +5,7 @@
 
 export { type Catalog, idsMarked } from "./catalog.ts";
 export {
+  directoryOf,
   type FullBackup,
   fullPath,
   type Marker,

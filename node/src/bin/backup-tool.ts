@@ -22,21 +22,31 @@ import {
   pruneTimeline,
   readRecipient,
 } from "../backup/archive/maintenance.ts";
-import { planPromotion, planRestore } from "../backup/archive/plan.ts";
+import { isEmpty, planPromotion, planRestore } from "../backup/archive/plan.ts";
 import type { Reader } from "../backup/archive/reader.ts";
 import { parsePlan, restoreArchive } from "../backup/archive/restore.ts";
 import { testRestore } from "../backup/archive/restore-test.ts";
+import { withRetries } from "../backup/archive/retrying-store.ts";
+import { writeStatus } from "../backup/archive/standby.ts";
 import { awaitKeyService, KEY_SERVICE_WAIT_MS } from "../backup/key-service.ts";
 import { readFirstMembers } from "../backup/shard-flags.ts";
 import { openStore } from "../backup/stores/open-store.ts";
 import { ConfigError, loadConfig } from "../config/index.ts";
-import { type KeyRing, KmsPlugin, loadSavedKeyRing, WrappedKeys } from "../crypto/index.ts";
+import {
+  type KeyRing,
+  KmsPlugin,
+  loadSavedKeyRing,
+  parseKeyRing,
+  WrappedKeys,
+} from "../crypto/index.ts";
 import { codeOf } from "../shards/index.ts";
 
 const exitCodes = { failed: 1, usage: 2 } as const;
 const CHANGES = { default: 100, max: 100_000 };
 /** Time between two reports: for a progress bar, and for a log. */
 const PROGRESS_MS = { json: 200, text: 10_000 };
+const OUTAGE_MS_MAX = 120_000;
+const ending = new AbortController();
 
 class UsageError extends Error {}
 
@@ -128,17 +138,34 @@ function createScratch(parent: string): string {
 
 function keyAccess(flags: Flags, socket: string) {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
-  const waitMs = flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0;
-  const load = (path: string): Promise<KeyRing> =>
-    awaitKeyService(() => wrapped.whenOpened(() => loadSavedKeyRing(path, wrapped)), waitMs);
-  return { load, keyService: socket === "" ? null : wrapped };
+  // One deadline for all keys.
+  const deadlineMs = performance.now() + (flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0);
+  const open = (read: () => KeyRing): Promise<KeyRing> =>
+    awaitKeyService(() => wrapped.whenOpened(read), deadlineMs - performance.now());
+  const unwrap = (ring: string, path: string) => open(() => parseKeyRing(ring, path, wrapped));
+  return {
+    load: (path: string) => open(() => loadSavedKeyRing(path, wrapped)),
+    unwrapRing: socket === "" ? null : unwrap,
+  };
 }
 
 function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryKeyFile">): Reader {
   const given = flags["recovery-key"];
   if (given !== undefined && !existsSync(given))
     throw new UsageError("--recovery-key must name a file that exists");
-  const store = openStore(url);
+  const warn = (message: string) => process.stderr.write(`warning: ${message}\n`);
+  const notReady = (): void => writeStatus(flags["status-file"], null);
+  notReady();
+  const waits = flags.follow || flags.promote === "planned";
+  const store = withRetries(openStore(url), {
+    outageMsMax: waits ? Number.POSITIVE_INFINITY : OUTAGE_MS_MAX,
+    signal: ending.signal,
+    onOutage: ({ code, message }) => {
+      notReady();
+      warn(`${code}: ${message}; retrying`);
+    },
+  });
+  const report = progressReporter(flags.progress === true);
   let scratch: string | undefined;
   return {
     store,
@@ -152,8 +179,12 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
       scratch ??= createScratch(flags.scratch ?? tmpdir());
       return scratch;
     },
-    onProgress: progressReporter(flags.progress === true),
-    warn: (message) => process.stderr.write(`warning: ${message}\n`),
+    onProgress: (progress) => {
+      // A standby that imports a full backup has given up its state.
+      if (progress.unit === "bytes") notReady();
+      report(progress);
+    },
+    warn,
   };
 }
 
@@ -163,13 +194,13 @@ function restore(url: string, flags: Flags, argv: readonly string[]): Promise<ob
     env: process.env,
     readFile: (path) => readFileSync(path, "utf8"),
   });
-  const { load, keyService } = keyAccess(flags, flags["key-service"] ?? config.keyService.socket);
+  const { load, unwrapRing } = keyAccess(flags, flags["key-service"] ?? config.keyService.socket);
   const firstMembers = flags.shards === undefined ? [] : readFirstMembers(flags.shards, config);
   if (typeof firstMembers === "string") throw new UsageError(firstMembers);
   if ([flags.plan, flags.to, flags.follow].filter((one) => one !== undefined).length > 1)
     throw new UsageError("use only one of --plan, --to and --follow");
   const reader = openReader(url, flags, {
-    keyService,
+    unwrapRing,
     loadRing: () => load(flags["key-ring"] ?? config.keyRingFile),
   });
   return restoreArchive(reader, {
@@ -185,8 +216,7 @@ function restore(url: string, flags: Flags, argv: readonly string[]): Promise<ob
 }
 
 async function plan(reader: Reader, { promote, ...flags }: Flags): Promise<object> {
-  if (flags["allow-empty"] && (await new Timelines(reader.store).list()).length === 0)
-    return { isEmpty: true };
+  if (flags["allow-empty"] && (await isEmpty(reader))) return { isEmpty: true };
   if (promote === undefined) return await planRestore(reader);
   if (promote === "planned" || promote === "forced") return await planPromotion(reader, promote);
   throw new UsageError("--promote must be planned or forced");
@@ -235,16 +265,20 @@ function run(
   subject: string,
   { flags, settings }: ReturnType<typeof readFlags>,
 ): Promise<unknown> {
+  // To ignore one of these would do more than the user has asked for.
+  if (flags["dry-run"] && name !== "prune") throw new UsageError(`${name} has no --dry-run`);
+  if ((flags.to ?? "latest") !== "latest" && (name === "prune" || flags.promote !== undefined))
+    throw new UsageError("--to can't be combined with prune or --promote");
   if (name === "restore") return restore(subject, flags, settings);
   if (settings.length > 0) throw new UsageError(`unknown argument ${settings[0]}`);
   if (name === "keygen") return generateRecoveryKey(subject);
   if (name === "recipient") return readRecipient(subject);
   const command = commands.get(name);
   if (command === undefined) throw new UsageError(`unknown command ${name}`);
-  const { load, keyService } = keyAccess(flags, flags["key-service"] ?? "");
+  const { load, unwrapRing } = keyAccess(flags, flags["key-service"] ?? "");
   const loadRing = async () =>
     flags["key-ring"] === undefined ? null : await load(flags["key-ring"]);
-  return command(openReader(subject, flags, { keyService, loadRing }), flags);
+  return command(openReader(subject, flags, { unwrapRing, loadRing }), flags);
 }
 
 // An exit removes the scratch space. And as PID 1, the process would ignore these signals.
@@ -271,4 +305,6 @@ try {
     isUsage || message.startsWith(code) ? `${message}\n` : `${code}: ${message}\n`,
   );
   process.exitCode = isUsage ? exitCodes.usage : exitCodes.failed;
+} finally {
+  ending.abort();
 }

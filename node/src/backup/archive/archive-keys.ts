@@ -2,31 +2,34 @@
 import { existsSync, readFileSync } from "node:fs";
 import { Decrypter } from "age-encryption";
 import { ArchiveError, type ObjectCipher, type ObjectStore } from "../../archive/index.ts";
-import {
-  CryptoError,
-  type KeyRing,
-  parseKeyRing,
-  ValueCipher,
-  type WrappedKeys,
-} from "../../crypto/index.ts";
-import { type KeyName, keyMissing, openObject, sealObject } from "./object-cipher.ts";
+import { CryptoError, type KeyRing, parseKeyRing, ValueCipher } from "../../crypto/index.ts";
+import { hasKey, type KeyName, keyMissing, openObject, sealObject } from "./object-cipher.ts";
 
 export interface KeySources {
   /** Called again when a key is missing: a standby's files may have changed. */
   loadRing(): Promise<KeyRing | null>;
   /** An age identity file, which needn't exist. */
   readonly recoveryKeyFile: string | undefined;
-  readonly keyService: WrappedKeys | null;
+  /** Parses a key ring whose keys the key service has wrapped. null: there is no key service. */
+  readonly unwrapRing: ((text: string, path: string) => Promise<KeyRing>) | null;
+}
+
+/** Keys are kept by shard, because two timelines may have different keys with the same IDs. */
+interface ShardKeys {
+  /** Rings of one key each, by the name of their object. */
+  readonly recovered: Map<string, KeyRing>;
+  /** The ring that has opened the objects of each key ID. */
+  readonly used: Map<string, KeyRing>;
+  last?: { readonly ring: KeyRing; readonly keyId: string };
 }
 
 export class ArchiveKeys implements ObjectCipher {
   readonly #store: ObjectStore;
   readonly #sources: KeySources;
-  readonly #rings = new Map<string, KeyRing>();
-  readonly #recovered = new Set<string>();
-  /** The key of the last object that was opened in each shard's directory. */
-  readonly #lastUsed = new Map<string, { readonly ring: KeyRing; readonly keyId: string }>();
-  #loading: Promise<unknown> = Promise.resolve();
+  readonly #shards = new Map<string, ShardKeys>();
+  #ring: KeyRing | null = null;
+  /** Downloads run side by side, and one of them loads the keys for all. */
+  readonly #loading = new Map<string, Promise<string>>();
 
   constructor(store: ObjectStore, sources: KeySources) {
     this.#store = store;
@@ -40,60 +43,73 @@ export class ArchiveKeys implements ObjectCipher {
 
   /** Uses the key of the shard's object that was opened last. */
   seal(path: string, plain: Uint8Array): Uint8Array {
-    return sealObject(this.#usedIn(path), path, plain);
+    return sealObject(this.#lastUsed(path), path, plain);
   }
 
   /** For the values of a shard, one of whose objects has been opened. */
   async valueCipher(directory: string): Promise<ValueCipher> {
-    const { ring } = this.#usedIn(directory);
+    const { ring } = this.#lastUsed(directory);
     await this.#load(directory);
-    return new ValueCipher(this.#rings.get(ring.id) ?? ring);
+    const rings = this.#ringsOf(directory).filter(({ id }) => id === ring.id);
+    return new ValueCipher({ ...ring, keys: new Map(rings.flatMap(({ keys }) => [...keys])) });
   }
 
-  #usedIn(path: string) {
-    const used = this.#lastUsed.get(path.split("/")[0] ?? "");
-    if (used === undefined) throw new Error(`no object beside ${path} has been opened`);
-    return used;
+  #keysOf(directory: string): ShardKeys {
+    const keys = this.#shards.get(directory) ?? { recovered: new Map(), used: new Map() };
+    this.#shards.set(directory, keys);
+    return keys;
   }
 
-  async #find(directory: string, { ringId, keyId }: KeyName): Promise<KeyRing> {
-    const hasKey = (): boolean => this.#rings.get(ringId)?.keys.has(keyId) === true;
-    // Downloads run side by side, and one of them loads for all.
-    const load = async (): Promise<string> => (hasKey() ? "" : await this.#load(directory));
-    const loading = this.#loading.then(load, load);
-    this.#loading = loading;
-    const problem = await loading;
-    const ring = this.#rings.get(ringId);
-    if (ring === undefined || !hasKey()) throw keyMissing({ ringId, keyId }, problem);
-    this.#lastUsed.set(directory, { ring, keyId });
+  /** If two have the same key ID, the later one is more likely to be the shard's. */
+  #ringsOf(directory: string): readonly KeyRing[] {
+    const { recovered, used } = this.#keysOf(directory);
+    return [this.#ring, ...recovered.values(), ...used.values()].filter((one) => one !== null);
+  }
+
+  #lastUsed(path: string) {
+    const { last } = this.#keysOf(path.split("/")[0] ?? "");
+    if (last === undefined) throw new Error(`no object beside ${path} has been opened`);
+    return last;
+  }
+
+  async #find(directory: string, name: KeyName): Promise<KeyRing> {
+    const find = () => this.#ringsOf(directory).findLast((one) => hasKey(one, name));
+    const advice = find() === undefined ? await this.#load(directory) : "";
+    const found = find();
+    if (found === undefined) throw keyMissing(name, advice);
+    const { keyId } = name;
+    const keys = new Map([...found.keys].filter(([id]) => id === keyId));
+    const ring = found.keys.size === 1 ? found : { ...found, active: keyId, keys };
+    const shard = this.#keysOf(directory);
+    shard.used.set(keyId, ring);
+    shard.last = { ring, keyId };
     return ring;
   }
 
-  /** A key from the bucket never replaces one from the key ring. */
-  #add(ring: KeyRing | null): void {
-    if (ring !== null)
-      this.#rings.set(ring.id, {
-        ...ring,
-        keys: new Map([...ring.keys, ...(this.#rings.get(ring.id)?.keys ?? [])]),
-      });
+  /** @returns what to do if a key is still missing */
+  #load(directory: string): Promise<string> {
+    const loading =
+      this.#loading.get(directory) ??
+      this.#readKeys(directory).finally(() => this.#loading.delete(directory));
+    this.#loading.set(directory, loading);
+    return loading;
   }
 
-  /** @returns what to do if a key is still missing */
-  async #load(directory: string): Promise<string> {
-    this.#add(await this.#sources.loadRing());
-    const decrypter = readIdentities(this.#sources.recoveryKeyFile);
-    const { keyService } = this.#sources;
-    if (decrypter === null && keyService === null)
+  async #readKeys(directory: string): Promise<string> {
+    const { loadRing, unwrapRing, recoveryKeyFile } = this.#sources;
+    this.#ring = await loadRing();
+    const decrypter = readIdentities(recoveryKeyFile);
+    if (decrypter === null && unwrapRing === null)
       return "provide a recovery key, or a key ring that has it";
+    const { recovered } = this.#keysOf(directory);
     let advice = "the archive has no copy that can be recovered, so provide a key ring that has it";
     for (const { name } of (await this.#store.list(`${directory}/keys`)).objects) {
       const path = `${directory}/keys/${name}`;
-      const isUsable = name.endsWith(".age") ? decrypter !== null : keyService !== null;
-      const bytes = isUsable && !this.#recovered.has(path) ? await this.#store.get(path) : null;
+      const isUsable = name.endsWith(".age") ? decrypter !== null : unwrapRing !== null;
+      const bytes = isUsable && !recovered.has(name) ? await this.#store.get(path) : null;
       if (bytes === null) continue;
       try {
-        this.#add(await this.#recover(path, bytes, decrypter));
-        this.#recovered.add(path);
+        recovered.set(name, await this.#recover(path, bytes, decrypter));
       } catch (error) {
         if (!(error instanceof CryptoError)) throw error;
         advice = error.message;
@@ -103,11 +119,9 @@ export class ArchiveKeys implements ObjectCipher {
   }
 
   async #recover(path: string, bytes: Uint8Array, decrypter: Decrypter | null): Promise<KeyRing> {
-    const { keyService } = this.#sources;
-    if (keyService !== null && !path.endsWith(".age"))
-      return await keyService.whenOpened(() =>
-        parseKeyRing(Buffer.from(bytes).toString(), path, keyService),
-      );
+    const { unwrapRing } = this.#sources;
+    if (unwrapRing !== null && !path.endsWith(".age"))
+      return await unwrapRing(Buffer.from(bytes).toString(), path);
     const text = await decrypter?.decrypt(bytes, "text").catch(() => undefined);
     if (text !== undefined) return parseKeyRing(text, path);
     throw new CryptoError("KEY_RING_INVALID", `the recovery key doesn't open ${path}`);

@@ -1,6 +1,6 @@
 /** Lists what writes have done. Entries alone can't tell, so it replays them and reads events. */
 import type { ArchivedChange, JsonKey, RestoreTarget } from "@kvcluster/protocol";
-import { type Catalog, chainsOf, compareTo, Timelines } from "../../archive/index.ts";
+import { ArchiveError, type Catalog, chainsOf, compareTo, Timelines } from "../../archive/index.ts";
 import { isVisibleEvent, toBound, toRevision } from "../../kv/index.ts";
 import { keyToJson } from "../../service/index.ts";
 import { type ArchivedState, EngineReader } from "../../storage/index.ts";
@@ -20,17 +20,24 @@ export interface ChangesQuery {
 
 /** The last `limit` matching revisions up to the reader's target, oldest first. Skips gaps. */
 export async function listChanges(reader: Reader, query: ChangesQuery): Promise<object> {
-  const store = await new Timelines(reader.store).select(reader.timeline, { type: "latest" });
+  const timelines = new Timelines(reader.store);
+  const store = await timelines.select(reader.timeline, reader.target).catch((error: unknown) => {
+    if (!(error instanceof ArchiveError && error.code === "ARCHIVE_GAP")) throw error;
+    return timelines.select(reader.timeline, { type: "latest" });
+  });
   const from = query.from ?? defaultStart(store.home, reader.target);
-  let changes: readonly ArchivedChange[] = [];
+  const changes: ArchivedChange[] = [];
+  const keepLast = (): void => {
+    changes.sort((a, b) => a.timeMs - b.timeMs || a.revision - b.revision);
+    changes.splice(0, changes.length - query.limit);
+  };
   let count = 0;
   const state = createState(reader, `${reader.scratch()}/0`);
   const listen = (timesMs: ReadonlyMap<number, number>): void => {
     const found = readChanges(state, timesMs, query).filter((one) => compareTo(one, from) > 0);
     count += found.length;
-    changes = [...changes, ...found]
-      .sort((a, b) => a.timeMs - b.timeMs || a.revision - b.revision)
-      .slice(-query.limit);
+    for (const change of found) changes.push(change);
+    if (changes.length >= 2 * query.limit) keepLast();
   };
   for (const catalog of store.catalogs.values()) {
     for (const chain of chainsOf(catalog)) {
@@ -46,6 +53,7 @@ export async function listChanges(reader: Reader, query: ChangesQuery): Promise<
         .finally(() => state.close());
     }
   }
+  keepLast();
   return { from, changes, omitted: count - changes.length };
 }
 

@@ -11,7 +11,7 @@ import {
 import type { Config } from "../../config/index.ts";
 import { type Encryption, type KeyRing, KmsPlugin, wrapKey } from "../../crypto/index.ts";
 import { openStore } from "../stores/open-store.ts";
-import { keyMissing, openObject, sealObject } from "./object-cipher.ts";
+import { fingerprintOf, hasKey, keyMissing, openObject, sealObject } from "./object-cipher.ts";
 
 export interface RequestCount {
   readonly call: keyof ObjectStore;
@@ -28,7 +28,8 @@ export interface CountedDestination extends Destination {
  * @throws Error if the schedule or the time zone is invalid
  */
 export function parseSchedule(schedule: string, timezone: string): Destination["nextFullMs"] {
-  const cron = new Cron(schedule, { timezone, mode: "5-part" });
+  // The option allows steps such as 0/6, which the CRD and CronJobs accept.
+  const cron = new Cron(schedule, { timezone, mode: "5-part", sloppyRanges: true });
   const next = (timeMs: number): number | null => {
     let run = cron.nextRun(new Date(timeMs));
     // In the hour that repeats, the next time on the clock may lie in the first pass.
@@ -77,7 +78,7 @@ export function openDestination(config: Config, encryption: Encryption): Counted
         openObject(
           async (key) => {
             const { ring } = encryption;
-            if (ring.id === key.ringId && ring.keys.has(key.keyId)) return ring;
+            if (hasKey(ring, key)) return ring;
             throw keyMissing(key, `this node can't authenticate ${path}`);
           },
           path,
@@ -128,13 +129,14 @@ function recoverableKeys(
           await wrapKey(new KmsPlugin(keyService.socket), { ringId: ring.id, keyId }, key.export()),
         ),
       );
+    const name = `${keyId}.${fingerprintOf(ring, keyId)}`;
     const sealed = {
-      name: `${keyId}.${recipients.slice(0, 16)}.age`,
+      name: `${name}.${recipients.slice(0, 16)}.age`,
       encrypt: () => encrypt(file(key.export().toString("base64"))),
     };
     return [
       ...(backup.recoveryKeys.length === 0 ? [] : [sealed]),
-      ...(keyService.socket === "" ? [] : [{ name: `${keyId}.kms`, encrypt: wrap }]),
+      ...(keyService.socket === "" ? [] : [{ name: `${name}.kms`, encrypt: wrap }]),
     ];
   });
 }

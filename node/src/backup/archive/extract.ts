@@ -1,10 +1,10 @@
 /** Takes data out of an archive: the keys under a prefix, or a backup file. */
-import { createWriteStream } from "node:fs";
+import { accessSync, constants, createWriteStream, existsSync, rmSync } from "node:fs";
 import { link, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { RestoredShard } from "../../archive/index.ts";
+import { ArchiveError, type RestoredShard } from "../../archive/index.ts";
 import { syncDirectory } from "../../crypto/index.ts";
 import {
   ALL_KEYS,
@@ -110,11 +110,15 @@ function encodeShards(shards: readonly BuiltShard[], clusterId: string): AsyncIt
 
 /** Writes a backup file, which needs the original key ring. It never replaces a file. */
 export function exportFile(reader: Reader, path: string): Promise<object> {
+  // Before the download, which may take long.
+  accessSync(dirname(path), constants.W_OK);
+  if (existsSync(path)) throw new ArchiveError("EEXIST", `${path} already exists`);
   return withShards(
     reader,
     () => true,
     async (shards, timeline) => {
       const partial = `${path}.partial-${process.pid}`;
+      process.once("exit", () => rmSync(partial, { force: true }));
       const output = createWriteStream(partial, { mode: 0o600, flush: true });
       try {
         await pipeline(encodeShards(shards, timeline), output);

@@ -15,6 +15,8 @@ import type { Reader } from "./reader.ts";
 
 /** A running cluster archives an entry every minute. */
 const ACTIVE_MS = 600_000;
+/** Two weeks have a quarter of a million segments. */
+const CONCURRENT_DELETES = 16;
 
 /** Writes an identity file as `age-keygen` does. It never replaces a file. */
 export async function generateRecoveryKey(file: string): Promise<{ readonly recipient: string }> {
@@ -101,11 +103,15 @@ export async function pruneTimeline(
   if (flags.isDryRun) return totals;
   let done = 0;
   for (const directory of directories) {
-    for await (const { path } of walk(store, directory)) {
-      await store.delete(path);
-      done += 1;
-      reader.onProgress({ stage: "deleting", unit: "objects", done, total: totals.objects });
-    }
+    const objects = walk(store, directory);
+    const work = async (): Promise<void> => {
+      for await (const { path } of objects) {
+        await store.delete(path);
+        done += 1;
+        reader.onProgress({ stage: "deleting", unit: "objects", done, total: totals.objects });
+      }
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_DELETES }, work));
   }
   await store.delete(`${TIMELINES}/${timelineName.write(pruned)}`);
   return totals;

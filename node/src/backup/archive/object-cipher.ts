@@ -1,28 +1,54 @@
 /**
  * Encrypts an object like a value (AES-256-GCM with a salted subkey), with its path in place of the
- * key name. So a changed, truncated or renamed object fails to open.
+ * key name. So a changed, truncated or renamed object fails to open. The header's checksum and the
+ * key's fingerprint tell damage from a newer format or a wrong key.
  *
- *   "KVA" · version u8 · ring ID length u8 · ring ID · as in crypto/value-cipher.ts
+ *   "KVA" · version u8 · length u8 · "RING KEY FINGERPRINT" · CRC32 · as in crypto/value-cipher.ts
  */
+import { crc32 } from "node:zlib";
 import { ArchiveError } from "../../archive/index.ts";
-import { CryptoError, type KeyRing, keyIdOf, ValueCipher } from "../../crypto/index.ts";
+import { CryptoError, type KeyRing, keyOf, ValueCipher } from "../../crypto/index.ts";
 
 const MAGIC = "KVA";
 const VERSION = 1;
-const RING_AT = MAGIC.length + 2;
+const NAME_AT = MAGIC.length + 2;
+const CHECKSUM_BYTES = 4;
 
 export interface KeyName {
   readonly ringId: string;
   readonly keyId: string;
+  readonly fingerprint: string;
 }
 
-const ciphers = new WeakMap<KeyRing, ValueCipher>();
+const derived = new WeakMap<KeyRing, { cipher: ValueCipher; names: readonly KeyName[] }>();
 
-function cipherOf(ring: KeyRing): ValueCipher {
-  // No ring ID has a slash, so no value that a client stores is a valid object.
-  const cipher = ciphers.get(ring) ?? new ValueCipher({ ...ring, id: `${ring.id}/archive` });
-  ciphers.set(ring, cipher);
-  return cipher;
+function derive(ring: KeyRing) {
+  const found = derived.get(ring) ?? {
+    // No ring ID has a slash, so no value that a client stores is a valid object.
+    cipher: new ValueCipher({ ...ring, id: `${ring.id}/archive` }),
+    names: [...ring.keys.keys()].map((keyId) => ({
+      ringId: ring.id,
+      keyId,
+      fingerprint: keyOf(ring, keyId).fingerprint,
+    })),
+  };
+  derived.set(ring, found);
+  return found;
+}
+
+/** Empty if the ring has no such key. */
+export function fingerprintOf(ring: KeyRing, keyId: string): string {
+  return derive(ring).names.find((one) => one.keyId === keyId)?.fingerprint ?? "";
+}
+
+export function hasKey(ring: KeyRing, { keyId, fingerprint }: KeyName): boolean {
+  return fingerprintOf(ring, keyId) === fingerprint;
+}
+
+function checksumOf(header: Uint8Array): Buffer {
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeUInt32BE(crc32(header));
+  return checksum;
 }
 
 /** @throws CryptoError KEY_MISSING */
@@ -31,10 +57,11 @@ export function sealObject(
   path: string,
   plain: Uint8Array,
 ): Uint8Array {
-  const cipher = cipherOf(ring);
+  const { cipher } = derive(ring);
   cipher.sealWith(keyId);
-  const header = [Buffer.from(MAGIC), Buffer.of(VERSION, ring.id.length), Buffer.from(ring.id)];
-  return Buffer.concat([...header, cipher.seal(Buffer.from(path), plain)]);
+  const name = Buffer.from(`${ring.id} ${keyId} ${fingerprintOf(ring, keyId)}`);
+  const header = Buffer.concat([Buffer.from(MAGIC), Buffer.of(VERSION, name.length), name]);
+  return Buffer.concat([header, checksumOf(header), cipher.seal(Buffer.from(path), plain)]);
 }
 
 /**
@@ -48,29 +75,26 @@ export async function openObject(
 ): Promise<Uint8Array> {
   const bytes = Buffer.from(sealed.buffer, sealed.byteOffset, sealed.length);
   const damaged = (): Error => new ArchiveError("ARCHIVE_DAMAGED", `${path} is damaged`);
-  const [version = 0, ringBytes = 0] = bytes.subarray(MAGIC.length, RING_AT);
-  if (bytes.toString("latin1", 0, MAGIC.length) !== MAGIC || version < VERSION) throw damaged();
-  if (version > VERSION)
-    throw new ArchiveError(
-      "NEWER_VERSION",
-      `${path} has format ${version}, and needs a newer KVCluster`,
-    );
-  const record = bytes.subarray(RING_AT + ringBytes);
+  const [version = 0, nameBytes = 0] = bytes.subarray(MAGIC.length, NAME_AT);
+  const header = bytes.subarray(0, NAME_AT + nameBytes);
+  const recordAt = header.length + CHECKSUM_BYTES;
+  if (!checksumOf(header).equals(bytes.subarray(header.length, recordAt))) throw damaged();
+  if (version > VERSION) {
+    const why = `${path} has format ${version}, and needs a newer KVCluster`;
+    throw new ArchiveError("NEWER_VERSION", why);
+  }
+  const [, ringId, keyId, fingerprint] =
+    /^([\w.-]+) ([\w.-]+) (\w+)$/.exec(header.toString("latin1", NAME_AT)) ?? [];
+  if (!ringId || !keyId || !fingerprint) throw damaged();
+  const { cipher } = derive(await findRing({ ringId, keyId, fingerprint }));
   try {
-    const key = {
-      ringId: bytes.toString("latin1", RING_AT, RING_AT + ringBytes),
-      keyId: keyIdOf(record),
-    };
-    if (!/^[\w.-]+$/.test(key.ringId + key.keyId)) throw damaged();
-    return cipherOf(await findRing(key)).open(Buffer.from(path), record);
+    return cipher.open(Buffer.from(path), bytes.subarray(recordAt));
   } catch (error) {
-    throw error instanceof CryptoError && error.code.startsWith("RECORD_") ? damaged() : error;
+    throw error instanceof CryptoError ? damaged() : error;
   }
 }
 
-export function keyMissing({ ringId, keyId }: KeyName, advice: string): ArchiveError {
-  return new ArchiveError(
-    "ARCHIVE_KEY_MISSING",
-    `the archive needs key ${keyId} of ring ${ringId}: ${advice}`,
-  );
+export function keyMissing({ ringId, keyId, fingerprint }: KeyName, advice: string): ArchiveError {
+  const key = `key ${keyId} of ring ${ringId} (fingerprint ${fingerprint})`;
+  return new ArchiveError("ARCHIVE_KEY_MISSING", `the archive needs ${key}: ${advice}`);
 }

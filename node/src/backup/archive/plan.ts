@@ -25,13 +25,26 @@ export const POLL_MS = 2000;
 /** A plan must fit into the 4 KB of a pod's termination message. */
 const PREFIX_BYTES_MAX = 2048;
 
-/** Also checks that the keys open the full backups. @throws ArchiveError */
+/** Whether a cluster may start blank. @throws ArchiveError ARCHIVE_DAMAGED */
+export async function isEmpty({ store }: Reader): Promise<boolean> {
+  if ((await new Timelines(store).list()).length > 0) return false;
+  for (const name of (await store.list("")).directories.filter((one) => /^[\da-f]{8}$/.test(one))) {
+    if ((await store.list(`${name}/full`)).objects.length === 0) continue;
+    const what = `${name} has backups, but the objects in timelines/ are missing`;
+    throw new ArchiveError("ARCHIVE_DAMAGED", `${what}: put them back, or use another URL`);
+  }
+  return true;
+}
+
+/** Also checks the keys of the full backups and the last segments. @throws ArchiveError */
 export async function planRestore(reader: Reader, selection?: Selection): Promise<RestorePlan> {
   const { store, target } = selection ?? (await select(reader));
   const latest = store.periods.at(-1)?.to;
   if (latest === undefined) throw notRestorable([], target);
   const shards = await scratchLayout(reader, { store, target });
-  for (const { directory, fulls } of shards.map(({ catalog }) => catalog)) {
+  for (const { catalog } of shards) {
+    const { directory, fulls } = catalog;
+    if (compareTo(latest, target) <= 0) await openLastSegment(reader, catalog).catch(ignoreDamage);
     const full = fulls.findLast((one) => compareTo(one, target) <= 0);
     if (full !== undefined)
       await readObject(reader, fullPath(directory, full), full).catch(ignoreDamage);
@@ -87,14 +100,19 @@ export async function planPromotion(
   return { ...plan, promotion: { lostMsMax, fenceError } };
 }
 
-/** Writes the marker at which the old leader demotes its shard, with the key that it used last. */
-async function fence(reader: Reader, catalog: Catalog): Promise<void> {
+async function openLastSegment(reader: Reader, catalog: Catalog): Promise<void> {
   const { directory, ranges } = catalog;
   const last = ranges.at(-1)?.last ?? 0;
   for await (const segment of listSegments(reader, catalog, { after: last - 1, last })) {
     await readObject(reader, segmentPath(directory, segment), { id: segment.id, index: last });
-    const path = markerPath(directory, { type: "promoted", timeMs: Date.now() });
-    return await reader.store.put(path, reader.cipher.seal(path, NO_BYTES));
+    return;
   }
-  throw new ArchiveError("ARCHIVE_GAP", `${directory} has no segment`);
+  throw new ArchiveError("ARCHIVE_DAMAGED", `${directory} has no segment`);
+}
+
+/** Writes the marker at which the old leader demotes its shard, with the key that it used last. */
+async function fence(reader: Reader, catalog: Catalog): Promise<void> {
+  await openLastSegment(reader, catalog);
+  const path = markerPath(catalog.directory, { type: "promoted", timeMs: Date.now() });
+  await reader.store.put(path, reader.cipher.seal(path, NO_BYTES));
 }

@@ -4,14 +4,10 @@
  * markers. The leaders report them, and replace what is damaged with a new full backup.
  */
 import {
-  ArchiveError,
   type Catalog,
   chainsOf,
   DamageError,
   idsMarked,
-  type Marker,
-  markerPath,
-  NO_BYTES,
   pinTarget,
   type RestoredShard,
   type StoreCatalog,
@@ -19,6 +15,7 @@ import {
 } from "../../archive/index.ts";
 import { codeOf } from "../../shards/index.ts";
 import { ArchivedState, checkState, isRestored, recreateEngine } from "../../storage/index.ts";
+import { markDamage, record, unmarkRepaired } from "./markers.ts";
 import { buildShard, layoutOf, type Reader } from "./reader.ts";
 
 interface TestedShard {
@@ -40,7 +37,10 @@ export async function testRestore(reader: Reader): Promise<object> {
       durationMs: Math.ceil(performance.now() - startedMs),
       error,
     }) as const;
-  const store = await new Timelines(reader.store).select(reader.timeline, reader.target);
+  const timelines = new Timelines(reader.store);
+  const listed = await timelines.select(reader.timeline, reader.target);
+  for (const catalog of listed.catalogs.values()) await unmarkRepaired(reader, catalog);
+  const store = await timelines.read(listed);
   // A test of an earlier point says nothing about the latest backup.
   const isRecorded = reader.target.type === "latest";
   const shards = await testShards(reader, store).catch(async (error: unknown) => {
@@ -49,10 +49,7 @@ export async function testRestore(reader: Reader): Promise<object> {
       id: "",
       index: 0,
     };
-    if (error instanceof DamageError)
-      await record(reader, [
-        [error.directory, { type: "damaged", timeMs: failed.timeMs, ...error.subject }],
-      ]);
+    if (error instanceof DamageError) await markDamage(reader, error);
     if (isRecorded)
       await record(
         reader,
@@ -74,22 +71,6 @@ export async function testRestore(reader: Reader): Promise<object> {
         )
       : "",
   };
-}
-
-/** @returns why the markers couldn't be written, as with read-only credentials; or "" */
-async function record(
-  reader: Reader,
-  markers: readonly (readonly [string, Marker])[],
-): Promise<string> {
-  try {
-    for (const [directory, marker] of markers)
-      await reader.store.put(markerPath(directory, marker), NO_BYTES);
-    return "";
-  } catch (error) {
-    if (!(error instanceof ArchiveError)) throw error;
-    reader.warn(`the test's outcome isn't recorded: ${error.message}`);
-    return `${error.code}: ${error.message}`;
-  }
 }
 
 /** A restore would use an older full backup, but a test must not hide that it has to. */

@@ -2,11 +2,9 @@
  * Restores one shard into a blank data directory. A standby is a restore that keeps following the
  * archive until it gets its plan. The node stays blank until the very end.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { RestorePlan } from "@kvcluster/protocol";
-import { ArchiveError, notRestorable, type StoreCatalog, Timelines } from "../../archive/index.ts";
+import { ArchiveError, directoryOf } from "../../archive/index.ts";
 import type { Config } from "../../config/index.ts";
 import { type KeyRing, KeyUse, keyOf, ValueCipher } from "../../crypto/index.ts";
 import { isSameKey, type ShardMember } from "../../kv/index.ts";
@@ -18,11 +16,9 @@ import {
   openDataDir,
   rekey,
 } from "../../storage/index.ts";
-import { POLL_MS, planRestore } from "./plan.ts";
+import { planRestore } from "./plan.ts";
 import { buildShard, createState, layoutOf, type Reader, select } from "./reader.ts";
-
-/** The primary may itself have been restored, which begins another timeline. */
-const POLLS_PER_SELECTION = 30;
+import { follow, type Standby } from "./standby.ts";
 
 export interface ArchiveRestore {
   readonly config: Config;
@@ -32,7 +28,7 @@ export interface ArchiveRestore {
   readonly firstMembers: readonly ShardMember[];
   readonly isOnlyIfBlank: boolean;
   readonly plan: RestorePlan | null;
-  readonly standby: { readonly planFile: string; readonly statusFile: string | undefined } | null;
+  readonly standby: Standby | null;
 }
 
 /** The store had fewer shards. */
@@ -84,8 +80,8 @@ async function obtainPlan(
   { plan, standby, config }: ArchiveRestore,
   state: ArchivedState,
 ): Promise<RestorePlan> {
-  if (standby !== null)
-    return await follow(reader, { ...standby, shard: Math.max(0, config.sharding.shard) }, state);
+  const shard = Math.max(0, config.sharding.shard);
+  if (standby !== null) return parsePlan(await follow(reader, { ...standby, shard }, state));
   if (plan !== null) return plan;
   const own = await planRestore(reader);
   if (own.shards === 1) return own;
@@ -121,11 +117,15 @@ async function buildPlanned(
     fields: { timeline: plan.timeline },
     shards: { states: shards.flatMap((one) => one.state ?? []) },
   };
-  return chooseShard(
+  const chosen = chooseShard(
     source,
     { shard, firstMembers, timeMs: plan.plannedAtMs },
     plan.latest.revision,
   );
+  // The same plan gives the same IDs, and two clusters with one ID would fork its archive.
+  const directory = directoryOf(chosen?.map.shards[shard]?.clusterId ?? "");
+  if ((await reader.store.list(directory)).directories.length === 0) return chosen;
+  throw new ArchiveError("PLAN_REQUIRED", "a store has already run from this plan: plan again");
 }
 
 /** Re-encrypts the values unless all of them have a key of the new cluster's ring. */
@@ -165,48 +165,5 @@ export function parsePlan(text: string): RestorePlan {
     throw new ArchiveError("PLAN_REQUIRED", "the plan isn't from `kv backup restore --dry-run`", {
       cause,
     });
-  }
-}
-
-/** Stays at the latest revision that all shards have archived. It waits out every archive error. */
-async function follow(
-  reader: Reader,
-  {
-    planFile,
-    statusFile,
-    shard,
-  }: NonNullable<ArchiveRestore["standby"]> & { readonly shard: number },
-  state: ArchivedState,
-): Promise<RestorePlan> {
-  const timelines = new Timelines(reader.store);
-  const latest = { type: "latest" } as const;
-  let store: StoreCatalog | null = null;
-  let problem = "";
-  if (statusFile !== undefined) rmSync(statusFile, { force: true });
-  for (let poll = 0; ; poll += 1) {
-    const text = existsSync(planFile) ? readFileSync(planFile, "utf8").trim() : "";
-    if (text !== "") return parsePlan(text);
-    try {
-      store =
-        store === null || poll % POLLS_PER_SELECTION === 0
-          ? await timelines.select(reader.timeline, latest)
-          : await timelines.read(store);
-      const point = store.periods.at(-1)?.to;
-      if (point === undefined) throw notRestorable([], latest);
-      const catalog = store.shards[shard];
-      if (catalog !== undefined)
-        await state.advance(
-          catalog,
-          store.shards.length === 1 ? latest : { type: "revision", revision: point.revision },
-        );
-      if (statusFile !== undefined) writeFileSync(statusFile, JSON.stringify(point));
-      problem = "";
-    } catch (error) {
-      if (!(error instanceof ArchiveError)) throw error;
-      if (statusFile !== undefined) rmSync(statusFile, { force: true });
-      if (problem !== error.message) reader.warn(`${error.code}: ${error.message}`);
-      problem = error.message;
-    }
-    await sleep(POLL_MS);
   }
 }

@@ -109,6 +109,10 @@ export class LocalReplica implements ReplicaPort {
     if (request.renews && this.driver.isImporting()) {
       return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     }
+    // The new primary lets the lease expire, so its holder must not believe that it has a lock.
+    if (request.renews && this.driver.status().state.settings.demotedAt !== undefined) {
+      return Promise.reject(rejectionOf("DEMOTED", 0));
+    }
     return this.driver.lease(request, deadlineMs);
   }
 

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseSchedule } from "./destination.ts";
+
+const MINUTE_MS = 60_000;
+
+test("scenario 14: a schedule needs five fields and a known time zone", () => {
+  for (const schedule of ["0 0 3 * * *", "0 3 * *", "61 3 * * *"])
+    assert.throws(() => parseSchedule(schedule, "Etc/UTC"));
+  assert.throws(() => parseSchedule("0 3 * * *", "Europe/Nowhere"));
+});
+
+test("scenario 14: a daily backup runs once on both days of a clock change", () => {
+  for (const [timeZone, schedule, firstDay] of [
+    ["Europe/Berlin", "30 2 * * *", "2027-03-27"],
+    ["Europe/Berlin", "30 2 * * *", "2027-10-30"],
+    ["America/New_York", "30 2 * * *", "2027-03-13"],
+    ["America/New_York", "30 1 * * *", "2027-11-06"],
+  ] as const) {
+    const next = parseSchedule(schedule, timeZone);
+    // A backup may start late, such as in the hour that repeats.
+    for (const lateMinutes of [0, 1, 40, 70]) {
+      let timeMs = Date.parse(firstDay);
+      for (const day of [0, 1, 2]) {
+        timeMs = (next(timeMs) ?? assert.fail()) + lateMinutes * MINUTE_MS;
+        const found = new Date(timeMs).toLocaleDateString("sv", { timeZone });
+        assert.equal(Date.parse(found), Date.parse(firstDay) + day * 1440 * MINUTE_MS, found);
+      }
+    }
+  }
+});
+
+test("a step in a schedule may start at a number", () => {
+  assert.equal(parseSchedule("0 1/6 * * *", "Etc/UTC")(2 * 3_600_000), 7 * 3_600_000);
+});

@@ -1,0 +1,74 @@
+/** How readers tell the leaders what they have found. A reader may lack the right to write. */
+import {
+  ArchiveError,
+  type Catalog,
+  type DamageError,
+  listSegments,
+  type Marker,
+  markerPath,
+  NO_BYTES,
+  readFull,
+  readObject,
+  segmentPath,
+} from "../../archive/index.ts";
+import type { Reader } from "./reader.ts";
+
+/** Each may cost the download of a full backup. */
+const RECHECKED_MAX = 10;
+
+/** @returns why the markers couldn't be written, as with read-only credentials; or "" */
+export async function record(
+  reader: Reader,
+  markers: readonly (readonly [string, Marker])[],
+): Promise<string> {
+  try {
+    for (const [directory, marker] of markers)
+      await reader.store.put(markerPath(directory, marker), NO_BYTES);
+    return "";
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    reader.warn(`the outcome isn't recorded in the archive: ${error.message}`);
+    return `${error.code}: ${error.message}`;
+  }
+}
+
+export async function markDamage(
+  reader: Reader,
+  { directory, subject }: DamageError,
+): Promise<void> {
+  await record(reader, [[directory, { type: "damaged", timeMs: Date.now(), ...subject }]]);
+}
+
+/** Makes objects usable again that were put back, or that only the network had damaged. */
+export async function unmarkRepaired(reader: Reader, catalog: Catalog): Promise<void> {
+  const damaged = catalog.markers.flatMap((one) => (one.type === "damaged" ? [one] : []));
+  for (const markers of [...Map.groupBy(damaged, ({ id }) => id).values()].slice(-RECHECKED_MAX)) {
+    try {
+      if (markers[0] === undefined || !(await readWhole(reader, catalog, markers[0]))) continue;
+      for (const one of markers) await reader.store.delete(markerPath(catalog.directory, one));
+    } catch (error) {
+      if (!(error instanceof ArchiveError)) throw error;
+      reader.warn(`a marker of damage stays, because ${error.message}`);
+    }
+  }
+}
+
+/** @returns whether it's listed. @throws ArchiveError */
+async function readWhole(
+  reader: Reader,
+  catalog: Catalog,
+  subject: DamageError["subject"],
+): Promise<boolean> {
+  const { id, index } = subject;
+  const full = catalog.manifests.find((one) => one.id === id);
+  if (full !== undefined) {
+    for await (const _ of readFull(reader, catalog.directory, full));
+    return true;
+  }
+  for await (const segment of listSegments(reader, catalog, { after: index - 1, last: index })) {
+    if (segment.id !== id) continue;
+    await readObject(reader, segmentPath(catalog.directory, segment), subject);
+    return true;
+  }
+  return false;
+}

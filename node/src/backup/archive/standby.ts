@@ -1,0 +1,90 @@
+/** Keeps a state at the latest revision that all shards have archived, until a plan arrives. */
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { RestorePoint, RestoreTarget } from "@kvcluster/protocol";
+import {
+  ArchiveError,
+  DamageError,
+  endsInGap,
+  notRestorable,
+  type StoreCatalog,
+  Timelines,
+} from "../../archive/index.ts";
+import { CryptoError } from "../../crypto/index.ts";
+import type { ArchivedState } from "../../storage/index.ts";
+import { markDamage } from "./markers.ts";
+import { POLL_MS } from "./plan.ts";
+import type { Reader } from "./reader.ts";
+
+/** The primary may itself have been restored, which begins another timeline. */
+const POLLS_PER_SELECTION = 30;
+/** An attempt that keeps failing may download a whole full backup each time. */
+const RETRY_MS_MAX = 60_000;
+const LATEST = { type: "latest" } as const;
+
+export interface Standby {
+  readonly planFile: string;
+  /** Exists only while the standby has caught up. */
+  readonly statusFile: string | undefined;
+}
+
+export function writeStatus(file: string | undefined, point: RestorePoint | null): void {
+  if (file === undefined) return;
+  if (point === null) rmSync(file, { force: true });
+  else {
+    writeFileSync(`${file}.next`, JSON.stringify(point));
+    renameSync(`${file}.next`, file);
+  }
+}
+
+/** Waits out every error of the archive or the keys. @returns the text of the plan */
+export async function follow(
+  reader: Reader,
+  { planFile, statusFile, shard }: Standby & { readonly shard: number },
+  state: ArchivedState,
+): Promise<string> {
+  const timelines = new Timelines(reader.store);
+  let store: StoreCatalog | null = null;
+  let problem: { message: string; delayMs: number; atMs: number } | null = null;
+  for (let poll = 0; ; poll += 1, await sleep(POLL_MS)) {
+    const text = existsSync(planFile) ? readFileSync(planFile, "utf8").trim() : "";
+    if (text !== "") return text;
+    if (problem !== null && performance.now() < problem.atMs + problem.delayMs) continue;
+    try {
+      store =
+        store === null || problem !== null || poll % POLLS_PER_SELECTION === 0
+          ? await timelines.select(reader.timeline, LATEST)
+          : await timelines.read(store);
+      writeStatus(statusFile, await catchUp(state, store, shard));
+      problem = null;
+    } catch (error) {
+      if (!(error instanceof ArchiveError || error instanceof CryptoError)) throw error;
+      writeStatus(statusFile, null);
+      const { code, message } = error;
+      const delayMs: number =
+        problem?.message === message
+          ? Math.min(2 * problem.delayMs + POLL_MS / 2, RETRY_MS_MAX)
+          : 0;
+      problem = { message, delayMs, atMs: performance.now() };
+      if (delayMs > 0) continue;
+      reader.warn(`${code}: ${message}`);
+      // The primary responds with a full backup.
+      if (error instanceof DamageError) await markDamage(reader, error);
+    }
+  }
+}
+
+async function catchUp(
+  state: ArchivedState,
+  store: StoreCatalog,
+  shard: number,
+): Promise<RestorePoint> {
+  const point = store.periods.at(-1)?.to;
+  if (point === undefined) throw notRestorable([], LATEST);
+  const catalog = store.shards[shard];
+  const target: RestoreTarget =
+    store.shards.length === 1 ? LATEST : { type: "revision", revision: point.revision };
+  if (catalog !== undefined) await state.advance(catalog, target);
+  if (endsInGap(store)) throw notRestorable(store.periods, LATEST);
+  return point;
+}
