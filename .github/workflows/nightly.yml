@@ -31,6 +31,8 @@ jobs:
           - local console etcd
           - security
           - sharding
+          - archive
+          - s3
           - e2e kubernetes
           - e2e-docs
           - kubernetes-on-kvcluster/api-server

@@ -7,6 +7,7 @@ const units: Readonly<Record<MetricDoc["unit"], string>> = {
   bytes: "bytes",
   entries: "entries",
   items: "count",
+  ratio: "0 to 1",
   boolean: "0 or 1",
   info: "1",
 };

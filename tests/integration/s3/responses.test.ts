@@ -49,7 +49,7 @@ function truncatedPage(token: string): string {
     <NextContinuationToken>${token}</NextContinuationToken></ListBucketResult>`;
 }
 
-test("a web server is never taken for an empty bucket, or for one that stores objects", async () => {
+test("a web server is never taken for an empty bucket, or for one that stores data", async () => {
   const store = openStore(url);
   respond(200, () => "<html><body>Welcome</body></html>");
   await assert.rejects(store.list(""), { code: "EPROTO" });
