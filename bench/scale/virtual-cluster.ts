@@ -58,6 +58,7 @@ const NO_KEYS: SealingKeys = {
 
 interface Process {
   readonly replica: Replica;
+  readonly storage: SimulatedStorage["storage"];
   /** Ends its storage: nothing more reaches the disk. */
   readonly endStorage: () => void;
 }
@@ -173,6 +174,12 @@ export class VirtualCluster {
     return this.#node(at).process.replica;
   }
 
+  /** For code that runs beside a node's replica. */
+  partsOf(at: number): Pick<Process, "replica" | "storage"> & { readonly runtime: Runtime } {
+    const { process, random } = this.#node(at);
+    return { ...process, runtime: this.#runtime(random) };
+  }
+
   /** Ends a node's process. @param isNoticed as for VirtualNetwork.end @returns its disk */
   kill(at: number, isNoticed: boolean): SimulatedDisk {
     const node = this.#node(at);
@@ -245,7 +252,7 @@ export class VirtualCluster {
       takesExpiry: () => true,
       takesValues: () => true,
     });
-    return { replica, endStorage: kill };
+    return { replica, storage, endStorage: kill };
   }
 
   #openStorage(disk: SimulatedDisk, origin: number): SimulatedStorage {

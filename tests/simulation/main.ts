@@ -5,6 +5,7 @@
  *   node tests/simulation/main.ts --seed 7           one seed, with its trace when it fails
  *   node tests/simulation/main.ts --from 1 --count 50
  *   node tests/simulation/main.ts --sharded          any of these, with three shards
+ *   node tests/simulation/main.ts --archived         any of these, with continuous backups
  */
 import { parseArgs } from "node:util";
 import { describeFailure, replayCommand, Tally } from "./report.test-kit.ts";
@@ -19,6 +20,7 @@ interface Arguments {
   readonly count: number;
   readonly events: number;
   readonly isSharded: boolean;
+  readonly isArchived: boolean;
   readonly keepGoing: boolean;
   /** One line for each seed. */
   readonly verbose: boolean;
@@ -34,6 +36,7 @@ function readArguments(): Arguments {
       events: { type: "string", default: "120" },
       "keep-going": { type: "boolean", default: false },
       sharded: { type: "boolean", default: false },
+      archived: { type: "boolean", default: false },
       verbose: { type: "boolean", default: false },
     },
   });
@@ -45,6 +48,7 @@ function readArguments(): Arguments {
     count: values.count === undefined ? Number.POSITIVE_INFINITY : Number(values.count),
     events: Number(values.events),
     isSharded: values.sharded,
+    isArchived: values.archived,
     keepGoing: values["keep-going"],
     verbose: values.verbose,
   };
@@ -57,8 +61,12 @@ function describeRun({ seed, steps, simulatedUs, traceHash }: Outcome): string {
   );
 }
 
-function play(system: System, seed: number, { isSharded }: Arguments): Promise<Outcome> {
-  return new (isSharded ? ShardedSimulation : Simulation)(system, seed).run();
+function play(
+  system: System,
+  seed: number,
+  { isSharded, isArchived }: Arguments,
+): Promise<Outcome> {
+  return new (isSharded ? ShardedSimulation : Simulation)(system, seed, { isArchived }).run();
 }
 
 async function playOne(system: System, seed: number, wanted: Arguments): Promise<number> {
@@ -84,7 +92,8 @@ async function playMany(system: System, wanted: Arguments): Promise<number> {
     if (!wanted.keepGoing) break;
   }
   console.log(tally.report());
-  for (const seed of tally.failed) console.log(`failed: ${replayCommand(seed, wanted.isSharded)}`);
+  for (const seed of tally.failed)
+    console.log(`failed: ${replayCommand(seed, wanted.isSharded, wanted.isArchived)}`);
   return tally.failed.length === 0 ? 0 : 1;
 }
 

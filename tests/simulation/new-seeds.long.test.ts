@@ -13,3 +13,8 @@ test("sharded stores keep every guarantee with new seeds", () =>
     `--from=${seed}`,
     `--seconds=${60 * minutes}`,
   ));
+
+for (const flags of [["--archived"], ["--archived", "--sharded"]]) {
+  test(`archives keep every guarantee with new seeds: ${flags.join(" ")}`, () =>
+    runScript("tests/simulation/main.ts", ...flags, `--from=${seed}`, `--seconds=${30 * minutes}`));
+}

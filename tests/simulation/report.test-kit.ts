@@ -5,8 +5,9 @@ import type { Outcome } from "./simulator/simulation.test-kit.ts";
 /** What a failed seed says: the promise, the last events, and the one command that replays it. */
 const EVENTS_SHOWN = 120;
 
-export function replayCommand(seed: number, isSharded: boolean): string {
-  return `node tests/simulation/main.ts --seed ${seed}${isSharded ? " --sharded" : ""}`;
+export function replayCommand(seed: number, isSharded: boolean, isArchived = false): string {
+  const flags = `${isSharded ? " --sharded" : ""}${isArchived ? " --archived" : ""}`;
+  return `node tests/simulation/main.ts --seed ${seed}${flags}`;
 }
 
 /** Text for people; `events` of the trace at its end. */
@@ -22,7 +23,7 @@ export function describeFailure(outcome: Outcome, events: number = EVENTS_SHOWN)
     `the last ${lines.length} of ${trace.count} events:`,
     ...lines,
     `${violation.message.split("\n")[0]}`,
-    `replay with: ${replayCommand(seed, outcome.isSharded)}`,
+    `replay with: ${replayCommand(seed, outcome.isSharded, scenario.isArchived)}`,
   ].join("\n");
 }
 

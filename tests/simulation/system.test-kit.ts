@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
 export type KvModule = typeof import("../../node/src/kv/index.ts");
+type ArchiveModule = typeof import("../../node/src/archive/index.ts");
+type ArchivedStateModule = typeof import("../../node/src/storage/archived-state.ts");
 type RaftModule = typeof import("../../node/src/raft/index.ts");
 type ReplicaModule = typeof import("../../node/src/replica/index.ts");
 type ShardsModule = typeof import("../../node/src/shards/index.ts");
@@ -15,6 +17,7 @@ type SnapshotFramesModule = typeof import("../../node/src/transport/snapshot/fra
 export type PeerCodec = PeerCodecModule & SegmentModule & SnapshotFramesModule;
 
 export interface System {
+  readonly archive: ArchiveModule & ArchivedStateModule;
   readonly kv: KvModule;
   readonly raft: RaftModule;
   readonly replica: ReplicaModule;
@@ -31,6 +34,10 @@ export async function loadSystem(source: string): Promise<System> {
   const load = async <T>(path: string): Promise<T> =>
     (await import(pathToFileURL(join(source, path)).href)) as T;
   return {
+    archive: {
+      ...(await load<ArchiveModule>("archive/index.ts")),
+      ...(await load<ArchivedStateModule>("storage/archived-state.ts")),
+    },
     kv: await load<KvModule>("kv/index.ts"),
     raft: await load<RaftModule>("raft/index.ts"),
     replica: await load<ReplicaModule>("replica/index.ts"),

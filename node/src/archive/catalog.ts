@@ -5,6 +5,8 @@
 import {
   type FullBackup,
   fullName,
+  hourOf,
+  LOG_ID,
   type LogRange,
   type Marker,
   markerName,
@@ -22,7 +24,7 @@ export interface LogDirectory {
   readonly path: string;
   readonly first: number;
   readonly last: number;
-  /** Without the segments that are marked as damaged. */
+  /** Without the segments that are marked as damaged or expired. */
   readonly ranges: readonly LogRange[];
 }
 
@@ -75,7 +77,9 @@ export class CatalogReader {
   /** null: it's empty. Some servers keep listing such a directory. */
   #closed = new Map<string, LogDirectory | null>();
   #completeIds = new Set<string>();
-  #damaged = "";
+  /** Describes the segments that `#closed` leaves out. */
+  #hidden = "";
+  #reads = 0;
 
   constructor(store: ObjectStore, directory: string) {
     this.#store = store;
@@ -84,8 +88,17 @@ export class CatalogReader {
 
   /** Makes the next `read` notice objects that have disappeared. */
   forget(): void {
-    this.#closed = new Map([...this.#closed].filter(([, known]) => known === null));
+    this.#forgetLog();
     this.#completeIds.clear();
+  }
+
+  #forgetLog(): void {
+    this.#closed = new Map([...this.#closed].filter(([, known]) => known === null));
+  }
+
+  /** Makes the next `read` list a new segment, whatever its time is. */
+  reopen(range: LogRange): void {
+    this.#closed.delete(hourOf(range));
   }
 
   markers(): Promise<readonly Marker[]> {
@@ -97,13 +110,22 @@ export class CatalogReader {
     const [store, directory] = [this.#store, this.#directory];
     const markers = await this.markers();
     const [damaged, expired] = [idsMarked(markers, "damaged"), idsMarked(markers, "expired")];
-    if ([...damaged].join() !== this.#damaged) this.forget();
-    this.#damaged = [...damaged].join();
     const manifests = await listNames(store, `${directory}/full`, fullName);
     const fulls = await this.#complete(
       manifests.filter(({ id }) => !damaged.has(id) && !expired.has(id)),
     );
-    const logDirectories = await this.#readLog(damaged);
+    const spans = markers.flatMap((one) =>
+      one.type === "expired" && one.id === LOG_ID
+        ? [{ after: one.index, before: fulls.find(({ index }) => index > one.index)?.index ?? 0 }]
+        : [],
+    );
+    const hidden = JSON.stringify([...damaged, spans]);
+    if (hidden !== this.#hidden) this.#forgetLog();
+    this.#hidden = hidden;
+    const logDirectories = await this.#readLog(
+      ({ id, first, last }) =>
+        !damaged.has(id) && !spans.some(({ after, before }) => first > after && last < before),
+    );
     const samples = await listNames(store, `${directory}/states`, sampleName);
     const ranges = mergeRanges(logDirectories.flatMap((one) => one.ranges));
     return { directory, ranges, logDirectories, fulls, manifests, samples, markers };
@@ -120,7 +142,10 @@ export class CatalogReader {
     return manifests.filter(({ id }) => ids.has(id));
   }
 
-  async #readLog(damaged: ReadonlySet<string>): Promise<readonly LogDirectory[]> {
+  async #readLog(isUsable: (segment: Segment) => boolean): Promise<readonly LogDirectory[]> {
+    // A leader with a wrong clock may add to any directory, so each read checks one of the others.
+    this.#reads += 1;
+    this.#closed.delete([...this.#closed.keys()][this.#reads % this.#closed.size] ?? "");
     const { directories } = await this.#store.list(`${this.#directory}/log`);
     const found = new Map<string, LogDirectory | null>();
     for (const name of directories.toSorted()) {
@@ -128,7 +153,7 @@ export class CatalogReader {
       const known = this.#closed.get(name);
       if (known !== undefined) found.set(name, known);
       else
-        found.set(name, summarize(path, await listNames(this.#store, path, segmentName), damaged));
+        found.set(name, summarize(path, await listNames(this.#store, path, segmentName), isUsable));
     }
     const all = [...found.values()].filter((one) => one !== null);
     // By index, not by name: a wrong clock may have made a directory far in the future.
@@ -144,11 +169,11 @@ export class CatalogReader {
 function summarize(
   path: string,
   segments: readonly Segment[],
-  damaged: ReadonlySet<string>,
+  isUsable: (segment: Segment) => boolean,
 ): LogDirectory | null {
   const [oldest] = segments;
   if (oldest === undefined) return null;
   const last = segments.reduce((most, one) => Math.max(most, one.last), 0);
-  const ranges = mergeRanges(segments.filter(({ id }) => !damaged.has(id)));
+  const ranges = mergeRanges(segments.filter(isUsable));
   return { path, first: oldest.first, last, ranges };
 }

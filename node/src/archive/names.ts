@@ -7,7 +7,7 @@
  *   CLUSTER/log/HOUR/FIRST-LAST-REVISION-TIME-DEMOTED-ID     a segment of the Raft log
  *   CLUSTER/parts/ID/N                                       a part of a full backup
  *   CLUSTER/full/INDEX-REVISION-TIME-PARTS-BYTES-ID          its manifest, written last
- *   CLUSTER/states/INDEX-REVISION-TIME-REVISION-TIME-SHARDS  the shard's map and ranges
+ *   CLUSTER/states/INDEX-SINCE-REVISION-TIME-SHARDS          the shard's map and ranges
  *   CLUSTER/keys/KEY…                                        an encrypted encryption key
  *   CLUSTER/markers/TYPE-TIME-…                              see `Marker`
  */
@@ -52,7 +52,7 @@ export interface FullBackup extends RestorePoint {
 /** A shard's state at its point. Any change from the previous sample happened after `since`. */
 export interface StateSample extends RestorePoint {
   readonly index: number;
-  readonly since: RestorePoint;
+  readonly since: RestorePoint & { readonly index: number };
   /** The `directoryOf` each further shard in its map. */
   readonly shards: readonly string[];
 }
@@ -69,6 +69,9 @@ export interface Subject {
   readonly id: string;
   readonly index: number;
 }
+
+/** The ID in an `expired` marker for the segments between its index and the next full backup. */
+export const LOG_ID = "log";
 
 /** Short enough for one file name to list all shards. */
 export function directoryOf(clusterId: string): string {
@@ -155,10 +158,10 @@ export const fullName: NameFormat<FullBackup> = format<FullBackup>(
 
 export const sampleName: NameFormat<StateSample> = format<StateSample>(
   ({ index, since, revision, timeMs, shards }) =>
-    join(index, since.revision, since.timeMs, revision, timeMs, shards.join(".")),
+    join(index, since.index, since.revision, since.timeMs, revision, timeMs, shards.join(".")),
   (from) => ({
     index: from.number(),
-    since: from.point(),
+    since: { index: from.number(), ...from.point() },
     ...from.point(),
     shards: from.text().split(".").filter(Boolean),
   }),
@@ -181,9 +184,12 @@ export const markerName: NameFormat<Marker> = format<Marker>(
 );
 
 /** Segments are grouped by hour, so that a reader never has to list all of them at once. */
+export function hourOf({ timeMs }: LogRange): string {
+  return join(timeMs - (timeMs % HOUR_MS));
+}
+
 export function segmentPath(directory: string, segment: Segment): string {
-  const hour = join(segment.timeMs - (segment.timeMs % HOUR_MS));
-  return `${directory}/log/${hour}/${segmentName.write(segment)}`;
+  return `${directory}/log/${hourOf(segment)}/${segmentName.write(segment)}`;
 }
 
 export function partPath(directory: string, id: string, number: number): string {

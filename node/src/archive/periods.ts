@@ -63,7 +63,9 @@ export function chainsOf({ ranges, fulls }: Coverage): readonly Chain[] {
       last,
     };
     chain.fulls.push(full);
-    chains.set(last, { ...chain, to: combine(Math.max, full, range) });
+    // After a clock has jumped back, a later backup has an earlier time.
+    const from = combine(Math.min, chain.from, full);
+    chains.set(last, { ...chain, from, to: combine(Math.max, full, range) });
   }
   return [...chains.values()];
 }
@@ -93,6 +95,11 @@ export function membershipsOf(samples: readonly StateSample[]): Map<string, Rest
   return memberships;
 }
 
+/** Whether no sample shows yet that the shard has left. */
+export function isOngoing({ to }: RestorablePeriod): boolean {
+  return to.revision === END.revision;
+}
+
 /**
  * Limits the periods of a store to those for which one further shard is restorable or not needed.
  * Idle shards can agree on a revision without a time in common. Such a period's times are reversed.
@@ -120,7 +127,8 @@ export function restrict(
         to: combine(Math.min, one.to, other.to),
       })),
     )
-    .filter((one) => one.from.revision <= one.to.revision);
+    .filter((one) => one.from.revision <= one.to.revision)
+    .sort((one, other) => one.to.revision - other.to.revision);
 }
 
 /** The periods that can be restored both by revision and by time. */

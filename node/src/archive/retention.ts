@@ -5,15 +5,17 @@
  */
 import { type Catalog, idsMarked, listNames } from "./catalog.ts";
 import {
-  type FullBackup,
   fullPath,
+  LOG_ID,
   type Marker,
   markerPath,
+  type Subject,
   samplePath,
   segmentName,
   timeOfId,
 } from "./names.ts";
 import { NO_BYTES } from "./objects.ts";
+import { rangeAt } from "./periods.ts";
 import type { ObjectStore } from "./ports.ts";
 
 const TEST_MARKERS_KEPT = 10;
@@ -25,7 +27,7 @@ export interface RetentionPolicy {
 }
 
 export interface RetentionPlan {
-  readonly expiring: readonly FullBackup[];
+  readonly expiring: readonly Subject[];
   /** Of all full backups whose parts stay. */
   readonly keptIds: ReadonlySet<string>;
   /** Entries from this index on stay, and those that the last successful test has replayed. */
@@ -34,13 +36,18 @@ export interface RetentionPlan {
   /** No state from before this index is needed. */
   readonly oldestIndex: number;
   readonly obsoleteMarkers: readonly Marker[];
-  /** Parts without a manifest that are older than this were abandoned. */
-  readonly abandonedBeforeMs: number;
+  /** The IDs whose parts are deleted. */
+  readonly obsoleteParts: readonly string[];
+}
+
+export interface RetentionFacts extends Catalog {
+  /** The directories of parts, as listed before the catalog, without that of a running backup. */
+  readonly partIds: readonly string[];
 }
 
 /** Pure. @returns null if there is no usable full backup, in which case nothing may be deleted */
 export function planRetention(
-  { fulls, manifests, markers }: Catalog,
+  { fulls, manifests, markers, ranges, partIds }: RetentionFacts,
   policy: RetentionPolicy,
   nowMs: number,
 ): RetentionPlan | null {
@@ -54,7 +61,19 @@ export function planRetention(
   const testedFull = fulls.find(({ id }) => id === passed?.id);
   const expiredIds = idsMarked(markers, "expired");
   const listed = manifests.filter(({ id }) => !expiredIds.has(id));
-  const expiring = listed.slice(0, listed.indexOf(oldest)).filter((one) => one !== testedFull);
+  const expiring: Subject[] = listed
+    .slice(0, listed.indexOf(oldest))
+    .filter((one) => one !== testedFull);
+  const tested = testedFull && passed ? { first: testedFull.index, last: passed.index } : null;
+  // The tested backup stays, so the segments after the test need a marker of their own.
+  if (
+    tested !== null &&
+    tested.last + 1 < oldest.index &&
+    !markers.some((one) => one.type === "expired" && one.id === LOG_ID && one.index === tested.last)
+  ) {
+    if ((rangeAt(ranges, tested.last)?.last ?? 0) > tested.last)
+      expiring.push({ id: LOG_ID, index: tested.last });
+  }
   const abandonedBeforeMs = nowMs - policy.graceMs;
   const inGrace = markers.flatMap((one) =>
     one.type === "expired" && one.timeMs > abandonedBeforeMs ? [one] : [],
@@ -70,8 +89,10 @@ export function planRetention(
     ...tests.slice(0, -TEST_MARKERS_KEPT).filter((one) => one !== passed),
   ];
   const keptIds = new Set([...listed, ...inGrace].map(({ id }) => id));
-  const tested = testedFull && passed ? { first: testedFull.index, last: passed.index } : null;
-  return { expiring, keptIds, keptFrom, tested, oldestIndex, obsoleteMarkers, abandonedBeforeMs };
+  const obsoleteParts = partIds.filter(
+    (id) => !keptIds.has(id) && (expiredIds.has(id) || timeOfId(id) <= abandonedBeforeMs),
+  );
+  return { expiring, keptIds, keptFrom, tested, oldestIndex, obsoleteMarkers, obsoleteParts };
 }
 
 /** Marks the plan's full backups as expired. That hides them even if deletes are denied. */
@@ -92,8 +113,7 @@ export async function* obsoletePaths(
 ): AsyncGenerator<string, void> {
   const { directory, manifests, samples } = catalog;
   for (const full of manifests) if (!plan.keptIds.has(full.id)) yield fullPath(directory, full);
-  for (const id of (await store.list(`${directory}/parts`)).directories) {
-    if (plan.keptIds.has(id) || !(timeOfId(id) <= plan.abandonedBeforeMs)) continue;
+  for (const id of plan.obsoleteParts) {
     const path = `${directory}/parts/${id}`;
     for (const { name } of (await store.list(path)).objects) yield `${path}/${name}`;
   }

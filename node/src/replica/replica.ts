@@ -305,7 +305,8 @@ export class Replica implements ReplicaService {
       status: () => this.#loop.status,
       state: () => this.#applier.summary,
       oldestWriteMs: () => this.#loop.oldestWriteMs(),
-      archivedIndex: () => (this.#setup.isArchived ? this.settings.archive?.index : undefined),
+      archivedIndex: () =>
+        this.#setup.isArchived ? (this.settings.archive?.index ?? 0) : undefined,
       snapshotInFlight: () => this.#sender.oldestIndex(),
       isInstalling: () => this.#receiver.installing,
       compacted: (at) => this.#loop.input({ type: "compacted", ...at }),

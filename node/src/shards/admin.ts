@@ -68,6 +68,7 @@ export async function updateMap(
     const next = { ...changed, version: map.version + 1 };
     const result = await home.step({ type: "configure", shard: 0, map: next }, deadline);
     if (result.type !== "failed") return;
+    if (result.code === "DEMOTED") throw conflict("a demoted store can't get further shards");
     if (result.code === "IMPORT_IN_PROGRESS") throw conflict("an import from etcd is unfinished");
   }
   throw new ReplicaError("DEADLINE_EXCEEDED", "the shard map kept changing; nothing was changed");

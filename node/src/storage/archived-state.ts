@@ -29,8 +29,6 @@ import {
   StateMachine,
 } from "../mvcc/index.ts";
 import type { Entry } from "../raft/index.ts";
-import { ROCKS_DEFAULTS, RocksEngine } from "./engine/rocksdb.ts";
-import { realFiles } from "./files.ts";
 
 export interface ArchivedStateSetup {
   readonly archive: Archive;
@@ -44,11 +42,7 @@ export interface ArchivedStateSetup {
 /** Gets the time of each new revision, while the events of those revisions can be read. */
 export type RevisionsListener = (timesMs: ReadonlyMap<number, number>) => void;
 
-/** An empty RocksDB engine in a directory, which it deletes first. */
-export function recreateEngine(path: string): Promise<Engine> {
-  realFiles.removeTree(path);
-  return RocksEngine.open(path, ROCKS_DEFAULTS);
-}
+const BROKEN_LOG = ["ARCHIVE_DAMAGED", "ARCHIVE_FORKED", "ARCHIVE_GAP"];
 
 /** Aborts the entry that would pass the target's revision, before its first change. */
 class TargetPassed extends Error {
@@ -98,13 +92,36 @@ export class ArchivedState {
     const chain = chains.findLast((one) => includes(one, target));
     if (chain === undefined) throw notRestorable(chains, target);
     this.#revisionMax = target.type === "revision" ? target.revision : Number.POSITIVE_INFINITY;
-    if (!this.#canContinue(catalog, chain))
-      await this.#importAny(
-        catalog.directory,
-        chain.fulls.filter((one) => compareTo(one, target) <= 0),
-      );
+    const fulls = chain.fulls.filter((one) => compareTo(one, target) <= 0);
+    const continues = this.#canContinue(catalog, chain);
+    if (!continues) await this.#importAny(catalog.directory, fulls);
+    try {
+      await this.#replayChain({ catalog, chain }, target, listener);
+    } catch (error) {
+      if (!(error instanceof ArchiveError && BROKEN_LOG.includes(error.code))) throw error;
+      const { appliedIndex, revision, settings } = this.built.machine.summary;
+      // Only a shard's ranges, or an import, can still change at the same revision.
+      const isFinal = settings.sharding === undefined && !settings.import?.isActive;
+      if (revision === this.#revisionMax && isFinal) return;
+      if (!continues || fulls.every(({ index }) => index <= appliedIndex)) {
+        error.message += ` (the replay has reached revision ${revision})`;
+        throw error;
+      }
+      // A newer full backup doesn't need these entries.
+      await this.close();
+      await this.advance(catalog, target, listener);
+    }
+  }
+
+  async #replayChain(
+    { catalog, chain }: { readonly catalog: Catalog; readonly chain: Chain },
+    target: RestoreTarget,
+    listener: RevisionsListener | undefined,
+  ): Promise<void> {
     const after = this.built.machine.summary.appliedIndex;
-    for await (const piece of readLog(this.#setup.archive, catalog, { after, last: chain.last })) {
+    const followsFull = after === this.built.full.index && after < chain.last;
+    const wanted = { after, last: chain.last, followsFull };
+    for await (const piece of readLog(this.#setup.archive, catalog, wanted)) {
       this.#timesMs = listener ? new Map() : null;
       const isWhole = await this.#replay(piece, target);
       if (this.#timesMs !== null) listener?.(this.#timesMs);
@@ -196,8 +213,10 @@ export class ArchivedState {
     );
   }
 
-  /** @returns whether the state has failed a hash check in the entries */
+  /** @returns whether the entries fail a hash check, or can't be from the state's own log */
   #apply(entries: readonly Entry[]): boolean {
+    const [first] = entries;
+    if (first !== undefined && first.term < this.built.machine.summary.appliedTerm) return true;
     try {
       return this.built.machine.apply(entries, NO_ORIGIN).divergence !== null;
     } catch (error) {

@@ -2,7 +2,7 @@
 // (engine/), the thread that writes both (writer/), and the data directory (data-dir/).
 
 export { checkState, EngineReader, recordPages, rekey, StorageError } from "../mvcc/index.ts";
-export { ArchivedState, recreateEngine } from "./archived-state.ts";
+export { ArchivedState } from "./archived-state.ts";
 export { type BackupSummary, isRestored, scanBackup } from "./backup-reader.ts";
 export { DataDir, openDataDir } from "./data-dir/data-dir.ts";
 export { KEY_USE_FILE } from "./data-dir/format.ts";
@@ -13,6 +13,7 @@ export {
   type SalvagedState,
   StoppedMember,
 } from "./data-dir/stopped-member.ts";
+export { recreateEngine } from "./engine/recreate.ts";
 export { ROCKS_DEFAULTS } from "./engine/rocksdb.ts";
 export { type OpenedStorage, openStorage } from "./open-storage.ts";
 export { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";

@@ -66,6 +66,16 @@ function bytes(key: string): Uint8Array {
 }
 
 const EMPTY = new Uint8Array(0);
+const RUN_WHILE_DEMOTED: readonly Command["type"][] = [
+  "archive",
+  "compact",
+  "verifyHash",
+  "changeSettings",
+  "beginReencryption",
+  "reencrypt",
+  "checkpointLeases",
+  "readOnlyTransaction",
+];
 
 function groupIn(key: string, { grouping }: ScanRequest): string | null {
   if (grouping === undefined) return null;
@@ -88,6 +98,7 @@ export class ReferenceState {
   /** Id of the encryption key. */
   sealingKey: string | null = null;
   reencryption: ModelReencryption | null = null;
+  demotedAt: number | null = null;
   readonly import: ReferenceImport = new ReferenceImport(this);
   #featureVersion = 1;
   /** Of each key, oldest first. */
@@ -115,10 +126,31 @@ export class ReferenceState {
     timestampMs: number = 0,
   ): CommandResult {
     if (this.import.blocks(command)) return this.#failed("IMPORT_IN_PROGRESS");
+    if (this.demotedAt !== null && this.#isNewWrite(command)) return this.#failed("DEMOTED");
+    return this.#execute(command, entry, timestampMs);
+  }
+
+  #isNewWrite(command: Command): boolean {
+    if (command.type !== "idempotent") return !RUN_WHILE_DEMOTED.includes(command.type);
+    return !this.remembered.includes(keyText(command.mark.id)) && this.#isNewWrite(command.command);
+  }
+
+  #archive({ step }: Extract<Command, { type: "archive" }>): CommandResult {
+    if (step.type === "demote") this.demotedAt ??= this.revision;
+    if (step.type === "promote") this.demotedAt = null;
+    return { type: "settings", revision: this.revision };
+  }
+
+  #execute(
+    command: Command,
+    entry: Pick<Entry, "index" | "term">,
+    timestampMs: number,
+  ): CommandResult {
     switch (command.type) {
       case "shard":
+        throw new Error("this model has one shard");
       case "archive":
-        throw new Error("this model has one shard, and no archive");
+        return this.#archive(command);
       case "import": {
         const code = this.import.apply(command, entry.index, (puts) => this.#areSealed(puts));
         return code === null ? { type: "settings", revision: this.revision } : this.#failed(code);

@@ -33,10 +33,13 @@ interface Milestone {
 const TERMS_MAX = 2 ** 20;
 
 /** What predicts the results and the stats of the members. */
-export type LogModel = Pick<Model, "apply" | "revision" | "compactRevision" | "keys">;
+export type LogModel = Pick<Model, "apply" | "revision" | "compactRevision" | "keys"> &
+  Partial<Pick<Model, "configured">>;
 
 export class CommittedLog<M extends LogModel = Model> {
   readonly model: M;
+  /** By index: the leader's time in a command, and 0 for other entries. */
+  readonly timesMs: number[] = [0];
   readonly #kv: System["kv"];
   readonly #raft: System["raft"];
   readonly #coverage: Coverage;
@@ -163,6 +166,7 @@ export class CommittedLog<M extends LogModel = Model> {
   #apply(entry: Entry): void {
     let result: CommandResult | null = null;
     let proposal = "";
+    this.timesMs.push(0);
     if (entry.type === "command") {
       const { header, command } = this.#kv.decodeCommand(entry.data);
       proposal = `${header.origin}/${header.sequence}`;
@@ -171,6 +175,7 @@ export class CommittedLog<M extends LogModel = Model> {
         return `${command.type} ${proposal} is committed at ${first} and at ${entry.index}`;
       });
       this.#proposals.set(proposal, entry.index);
+      this.timesMs[entry.index] = header.timestampMs;
       result = this.model.apply(command, entry, header.timestampMs);
       this.#coverage.count(`committed ${command.type}`);
       if (command.type === "changeSettings") {
@@ -180,6 +185,7 @@ export class CommittedLog<M extends LogModel = Model> {
       this.#coverage.count(`committed ${entry.type}`);
       if (entry.type === "configuration") {
         this.#configuration = this.#raft.decodeConfiguration(entry.data);
+        this.model.configured?.(entry.index);
         this.#configurations.set(entry.index, this.#configuration);
       }
     }

@@ -12,6 +12,7 @@ import {
   ReferenceState,
   type Version,
 } from "../../../node/testing/mvcc/reference-state.ts";
+import { unseal } from "../archive/keys.test-kit.ts";
 
 export { keyText };
 
@@ -29,9 +30,18 @@ export class Model {
   get compactRevision(): number {
     return this.#state.compactRevision;
   }
+  get settings(): { readonly demotedAt?: number } {
+    const { demotedAt } = this.#state;
+    return demotedAt === null ? {} : { demotedAt };
+  }
   /** Keys that exist. */
   get keys(): number {
     return this.#state.keys.size;
+  }
+
+  /** The entry at `index` has changed the members. */
+  configured(index: number): void {
+    this.#state.configurationIndex = index;
   }
 
   /** The command that made `revision`. */
@@ -90,7 +100,7 @@ export class Model {
   }
 }
 
-/** Equal in every field. @param valuesToo false when a scan asked for keys only */
+/** Equal but for the encryption key. @param valuesToo false when a scan asked for keys only */
 export function sameRecord(
   a: KvRecord | undefined,
   b: KvRecord | undefined,
@@ -102,6 +112,6 @@ export function sameRecord(
     a.createRevision === b.createRevision &&
     a.version === b.version &&
     a.lease === b.lease &&
-    (!valuesToo || Buffer.compare(a.value, b.value) === 0)
+    (!valuesToo || Buffer.compare(unseal(a.value).plain, unseal(b.value).plain) === 0)
   );
 }

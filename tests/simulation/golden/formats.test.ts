@@ -220,6 +220,26 @@ test("what a node writes to its disk", () => compare("disk.txt", diskAfter(comma
 
 test("what an import writes to the disk", () => compare("import.txt", diskAfter(SAMPLE_IMPORT)));
 
+test("what continuous backups write to the disk", () => {
+  const state = {
+    ...{ clusterId: CLUSTER, parent: "p", beganAtMs: 2 ** 41, index: 2 ** 40, revision: 2 ** 52 },
+    ...{
+      timeMs: 2 ** 42,
+      keys: [
+        { id: "k1", until: 7 },
+        { id: "k2", until: null },
+      ],
+      inheritedKeys: ["k0"],
+    },
+  };
+  const steps = [
+    { type: "checkpoint", term: 1, state },
+    { type: "promote" },
+    { type: "demote" },
+  ] as const;
+  compare("archive.txt", diskAfter(steps.map((step) => ({ type: "archive", step }))));
+});
+
 test("what nodes send to each other", () => {
   const [member] = CONFIGURATION.members;
   assert.ok(member !== undefined);

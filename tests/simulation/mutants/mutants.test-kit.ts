@@ -1,4 +1,5 @@
 /** Every mutant there is, in the order of the table in docs/correctness.md. */
+import { archiveBugs } from "./archive-bugs.test-kit.ts";
 import { authBugs } from "./auth-bugs.test-kit.ts";
 import { clientBugs } from "./client-bugs.test-kit.ts";
 import { electionBugs } from "./election-bugs.test-kit.ts";
@@ -21,5 +22,6 @@ export const mutants: readonly Mutant[] = [
   ...stateBugs,
   ...leaseBugs,
   ...authBugs,
+  ...archiveBugs,
   ...shardingBugs,
 ];

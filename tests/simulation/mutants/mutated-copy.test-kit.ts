@@ -9,7 +9,7 @@ import type { Edit } from "./mutant.test-kit.ts";
 const root = join(shippedSource, "../..");
 /** What the simulation loads. */
 const SIMULATED = [
-  ...["codec", "raft", "kv", "mvcc", "replica", "shards", "storage", "transport"].map(
+  ...["archive", "codec", "raft", "kv", "mvcc", "replica", "shards", "storage", "transport"].map(
     (layer) => `node/src/${layer}`,
   ),
   "node/testing/mvcc",

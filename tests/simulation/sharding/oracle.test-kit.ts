@@ -19,7 +19,7 @@ import {
   toRevision,
 } from "../../../node/src/kv/index.ts";
 import type { ScanRequest, ScanResult } from "../../../node/src/replica/index.ts";
-import { ReferenceState } from "../../../node/testing/mvcc/reference-state.ts";
+import { ReferenceState, type Version } from "../../../node/testing/mvcc/reference-state.ts";
 import { sameRecord } from "../checks/model.test-kit.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 
@@ -84,6 +84,10 @@ export class Oracle {
   readonly #writers = new Map<number, number>();
   /** null: the client was told that the request has no effect. */
   readonly #results = new Map<string, CommandResult | null>();
+
+  versions(key: string): readonly Version[] {
+    return this.#state.versions.get(key) ?? [];
+  }
 
   current(key: string): KvRecord | undefined {
     return this.#state.versions.get(key)?.at(-1)?.record;

@@ -239,6 +239,7 @@ export class Requests {
   async #send(shards: Shards, { command, range }: Write): Promise<void> {
     const port = writer(shards, range);
     const result = await port.propose(command, DEADLINE_MS);
+    if (result.type === "failed" && result.code === "DEMOTED") return;
     const first =
       result.type === "repeated" ? (await port.idempotencyRecord(result.record))?.result : result;
     if (first !== undefined) this.#oracle.checkResult(requestIdOf(command) ?? "", first);

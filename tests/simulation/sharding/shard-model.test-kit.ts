@@ -108,7 +108,7 @@ export class ShardModel implements StateView, EffectSink {
     this.#requestId = requestIdOf(command);
     this.#endedLeases = [];
     const result = kv.applyCommand(this, this, command);
-    const isFenced = result.type === "failed" && result.code === "WRONG_SHARD";
+    const isFenced = result.type === "failed" && ["WRONG_SHARD", "DEMOTED"].includes(result.code);
     if (this.#requestId !== null && !isFenced && result.type !== "repeated") {
       oracle.decided(this.#requestId, result);
     }

@@ -6,6 +6,7 @@ import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardStep } from "../../../node/src/kv/index.ts";
 import { isSettled } from "../../../node/src/shards/index.ts";
 import { EVERYTHING } from "../../../node/testing/mvcc/state.ts";
+import { Archiving } from "../archive/archiving.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
 import { assertProperty, toViolation, type Violation } from "../checks/violation.test-kit.ts";
 import { Random } from "../random.test-kit.ts";
@@ -81,7 +82,7 @@ export class ShardedSimulation {
       { ...calmConditions },
     );
     this.#seed = seed;
-    this.#world = {
+    const world = {
       ...parts,
       system,
       random,
@@ -90,10 +91,17 @@ export class ShardedSimulation {
       trace: new Trace(),
       links: new Links(network),
       oracle: new Oracle(),
-      failed: (error) => {
+      failed: (error: unknown) => {
         this.#violation ??= toViolation(error);
       },
     };
+    const truth = () => ({
+      shards: this.#shards.map(({ address, log }) => ({ clusterId: address.clusterId, log })),
+      keys: () => KEYS,
+      versions: (key: string) => world.oracle.versions(key),
+    });
+    const archiving = change.isArchived ? new Archiving(world, truth, false) : null;
+    this.#world = { ...world, archiving };
     const create = (number: 0 | 1 | 2): Shard =>
       new Shard(this.#world, number, (...step) => this.#onStep(this.#shards[number], ...step));
     this.#shards = [create(0), create(1), create(2)];
@@ -128,9 +136,13 @@ export class ShardedSimulation {
     this.#workload.start();
     await this.#runFor(200_000);
     await this.#requireSuccess(() => this.#workload.configure(this.#shards.length));
+    const { archiving } = this.#world;
+    archiving?.beginFaults();
     await this.#playFaults();
     this.#workload.stop();
+    await archiving?.endFaults((spanUs) => this.#runFor(spanUs));
     await this.#requireProgress();
+    await archiving?.requireCaughtUp((spanUs) => this.#runFor(spanUs));
   }
 
   async #playFaults(): Promise<void> {
@@ -287,7 +299,7 @@ export class ShardedSimulation {
   }
 
   async #runFor(spanUs: number): Promise<void> {
-    const { queue } = this.#world;
+    const { queue, archiving } = this.#world;
     let isOver = false;
     queue.schedule(spanUs, () => {
       isOver = true;
@@ -296,6 +308,7 @@ export class ShardedSimulation {
       queue.step();
       // A router's chains of promises have no fixed length. This waits for all of them.
       await new Promise((resolve) => process.nextTick(resolve));
+      if (archiving?.isDue) await archiving.step();
       if (this.#violation !== null) throw this.#violation;
     }
     assertProperty(queue.steps <= STEPS_MAX, "bounded work", () => this.#describe());

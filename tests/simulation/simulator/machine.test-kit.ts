@@ -15,6 +15,7 @@ import type { ReplicaOptions, StateReader, StateSummary } from "../../../node/sr
 import type { Shards } from "../../../node/src/shards/index.ts";
 import type { StorageOptions } from "../../../node/src/storage/options.ts";
 import { noKeys } from "../../../node/testing/replica/replica.ts";
+import type { Archiving } from "../archive/archiving.test-kit.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { MemberChecker } from "../checks/member-checker.test-kit.ts";
 import { keyText, type Model, sameRecord } from "../checks/model.test-kit.ts";
@@ -84,6 +85,7 @@ export interface MachineSetup {
   readonly checkState: (found: Found, random: Random) => void;
   /** Only in a sharded store. */
   readonly createShards?: (nodeProcess: NodeProcess) => Shards;
+  readonly archiving: Archiving | null;
   readonly watchOf: (id: NodeId) => MemberChecker;
   /** The run is over: a property is violated. */
   readonly violated: (violation: Violation) => void;
@@ -243,14 +245,14 @@ export class Machine {
   }
 
   #createDisk(): Disk {
-    const { system, queue, random, trace, diskUs, segmentBytes, storage = {} } = this.#setup;
+    const { system, queue, random, trace, diskUs, segmentBytes, storage, archiving } = this.#setup;
     return new Disk({
       system,
       queue,
       random: random.fork(`disk ${queue.nowUs}`),
       diskUs,
       segmentBytes,
-      storage,
+      storage: { ...storage, ...(archiving && { logBytesMax: archiving.logBytesMax }) },
       noticed: (text) =>
         trace.record({ atUs: queue.nowUs, who: this.name, what: text, details: [] }),
     });
@@ -268,11 +270,13 @@ export class Machine {
     coverage.count("states checked after a start");
     const transport = network.plugIn(nodeProcess);
     const shards = this.#setup.createShards?.(nodeProcess);
+    const observed = observeStorage(storage, { watch: nodeProcess.watch, coverage, network });
+    const archived = this.#setup.archiving?.attach(nodeProcess, this.#setup.clusterId, observed);
     nodeProcess.replica = new system.replica.Replica({
       ...(shards && { otherShards: shards }),
       options: { ...options, origin },
       recovered,
-      storage: observeStorage(storage, { watch: nodeProcess.watch, coverage, network }),
+      storage: observed,
       transport,
       runtime: nodeProcess.runtime,
       observer: {
@@ -286,9 +290,11 @@ export class Machine {
       keys: noKeys,
       takesExpiry: () => true,
       takesValues: () => true,
+      ...archived?.setup,
     });
     nodeProcess.replica.start();
     shards?.start();
+    archived?.start(nodeProcess.replica);
   }
 
   /** No fault that is played changes a hash. */

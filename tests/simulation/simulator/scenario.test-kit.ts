@@ -81,6 +81,8 @@ export interface Scenario {
   readonly quietUs: number;
   /** How often the cluster is harmed and healed. */
   readonly rounds: number;
+  /** With continuous backups (../archive). */
+  readonly isArchived?: boolean;
 }
 
 function drawRaft(random: Random): RaftOptions {

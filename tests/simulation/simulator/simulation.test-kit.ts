@@ -6,6 +6,7 @@
 
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ClusterId, NodeId } from "../../../node/src/raft/index.ts";
+import { Archiving } from "../archive/archiving.test-kit.ts";
 import { CommittedLog } from "../checks/committed-log.test-kit.ts";
 import { checkCalm, checkConvergence, describeLeaders } from "../checks/convergence.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
@@ -69,6 +70,7 @@ export class Simulation {
   readonly #administrator: Administrator;
   readonly #workload: Workload;
   readonly #releases: readonly System[];
+  readonly #archiving: Archiving | null;
   #violation: Violation | null = null;
   #steps = 0;
 
@@ -89,6 +91,7 @@ export class Simulation {
     const parts = { queue: this.#queue, coverage: this.#coverage, codec: system.codec };
     const random = this.#random.fork("network");
     this.#network = new Network({ ...parts, random }, { ...calmConditions });
+    this.#archiving = this.#scenario.isArchived ? this.#createArchiving(system) : null;
     this.#machines = Array.from({ length: this.#scenario.machines }, (_, at) =>
       this.#createMachine(system, `n${at + 1}`),
     );
@@ -150,13 +153,17 @@ export class Simulation {
     if (round > 1) this.#workload.resume();
     else this.#planUpgrades(safetyUs);
     this.#administrator.mayDisturb(true);
+    this.#archiving?.beginFaults();
     await this.#runUntil(safetyUs, () => false);
     this.#note("liveness phase");
     nemesis.stop();
     this.#administrator.mayDisturb(false);
     Object.assign(this.#network.conditions, calmConditions);
     nemesis.heal(this.#chooseAbsent());
+    const runFor = (spanUs: number) => this.#runUntil(spanUs, () => false);
+    await this.#archiving?.endFaults(runFor);
     await this.#requireProgress();
+    await this.#archiving?.requireCaughtUp(runFor);
     nemesis.retire();
   }
 
@@ -255,6 +262,9 @@ export class Simulation {
       await undefined;
       await undefined;
       await undefined;
+      // The archiver's chains of promises have no fixed length.
+      if (this.#archiving !== null) await new Promise((resolve) => process.nextTick(resolve));
+      if (this.#archiving?.isDue) await this.#archiving.step();
       if (this.#violation !== null) throw this.#violation;
       if (this.#queue.nowUs < checkAtUs) continue;
       checkAtUs = this.#queue.nowUs + 50_000;
@@ -276,12 +286,25 @@ export class Simulation {
       diskUs,
       clockSkew,
       wipedKeepTheirId,
+      archiving: this.#archiving,
       checkState: (found, random) => checkState(found, this.#facts.log.model, random),
       watchOf: (id) => checkerOf(this.#facts, id),
       violated: (violation) => {
         this.#violation ??= violation;
       },
     });
+  }
+
+  #createArchiving(system: System): Archiving {
+    const { log } = this.#facts;
+    const truth = {
+      shards: [{ clusterId: CLUSTER_ID, log }],
+      keys: () => log.model.keysEver(),
+      versions: (key: string) => log.model.versions(key),
+    };
+    const failed = (error: unknown): void => this.#failed(error);
+    const world = { system, scenario: this.#scenario, trace: this.#trace, failed };
+    return new Archiving({ ...this.#shared("archive"), ...world }, () => truth, true);
   }
 
   #createOperator(): Administrator {
@@ -301,6 +324,7 @@ export class Simulation {
       ...this.#shared("workload"),
       history: this.#history,
       scenario: this.#scenario,
+      seal: (value) => this.#archiving?.seal(value) ?? value,
       serving: () =>
         this.#machines.flatMap(({ nodeProcess }) =>
           nodeProcess?.isServing === true ? [nodeProcess] : [],

@@ -104,6 +104,7 @@ export interface WorkloadSetup {
   readonly coverage: Coverage;
   readonly history: History;
   readonly scenario: Pick<Scenario, "keys" | "thinkUs" | "clients">;
+  readonly seal: (value: Uint8Array) => Uint8Array;
   /** Nodes that response now. */
   readonly serving: () => readonly NodeProcess[];
   /** A row of its state is corrupt: a read of it may fail, but must not return wrong data. */
@@ -426,7 +427,7 @@ export class Workload {
   #value(): Uint8Array {
     this.#values += 1;
     const filler = ".".repeat(this.#setup.random.pick([0, 10, 100]));
-    return encoder.encode(`v${this.#values}${filler}`);
+    return this.#setup.seal(encoder.encode(`v${this.#values}${filler}`));
   }
 }
 

@@ -97,7 +97,7 @@ export interface LogPiece extends SegmentContents {
 export async function* readLog(
   archive: Archive,
   catalog: Catalog,
-  wanted: Wanted,
+  wanted: Wanted & { readonly followsFull?: boolean },
 ): AsyncGenerator<LogPiece, void> {
   const pathOf = (one: Segment): string => segmentPath(catalog.directory, one);
   const read = (one: Segment) => readObject(archive, pathOf(one), { id: one.id, index: one.last });
@@ -106,7 +106,9 @@ export async function* readLog(
   // Held back until all segments that overlap it have been compared with it.
   let held: LogPiece[] = [];
   let damage: DamageError | null = null;
-  for await (const { item, download } of prefetch(listSegments(archive, catalog, wanted), read)) {
+  // A full backup's own last segment shows whether the later ones are from the same cluster.
+  const listed = { ...wanted, after: wanted.after - Number(wanted.followsFull ?? false) };
+  for await (const { item, download } of prefetch(listSegments(archive, catalog, listed), read)) {
     if (item.first > next) break;
     if (item.first === next) yield* held.splice(0);
     const plain = await download.catch((error: unknown) => {
@@ -127,6 +129,7 @@ export async function* readLog(
       }));
       throw forked(`${tip.path} and ${piece.path} differ at entry ${fork}`);
     }
+    if (tip.path === "") tip = piece;
     if (item.last < next) continue;
     yield* held;
     held = [{ ...piece, entries: piece.entries.slice(next - item.first) }];

@@ -7,26 +7,29 @@ import type { RestoreTarget } from "@kvcluster/protocol";
 import { ByteReader } from "../../codec/index.ts";
 import {
   covers,
-  encloses,
   fingerprintOf,
   firstShardState,
   isSharded,
   newestMap,
+  overlaps,
   restoreShards,
   type ShardState,
   shardStateFormat,
 } from "../../kv/index.ts";
 import { type Catalog, CatalogReader } from "../catalog.ts";
-import { directoryOf, samplePath } from "../names.ts";
-import { DamageError, readObject } from "../objects.ts";
-import { compareTo } from "../periods.ts";
+import { directoryOf, type StateSample, samplePath } from "../names.ts";
+import { DamageError, readObject, timeOf } from "../objects.ts";
+import { type Chain, chainsOf, compareTo, includes, notRestorable } from "../periods.ts";
 import { type Archive, ArchiveError } from "../ports.ts";
+import { listSegments, readLog } from "./downloads.ts";
 import type { StoreCatalog } from "./timelines.ts";
 
 export interface RestoredShard {
   readonly catalog: Catalog;
   /** As `restoreShards` returns it. undefined: the store isn't sharded. */
   readonly state: ShardState | undefined;
+  /** With a time: of the state that the layout assumes. At a revision, that can still change. */
+  readonly fingerprint?: string;
 }
 
 export interface LayoutRequest {
@@ -61,40 +64,69 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
     map: { ...one.map, prefixes },
   }));
   const restored = restoreShards(settled);
-  const copies =
-    target.type === "time" ? [] : settled.flatMap(({ incoming }) => incoming?.move ?? []);
-  if (!restored.incomplete.every((range) => copies.some((move) => encloses(move, range)))) {
+  if (restored.incomplete.length > 0) {
     const why =
       "a range was moving at that moment, and the shards' clocks disagree about its owner";
     throw new ArchiveError("ARCHIVE_GAP", `${why}: restore to a revision or to another time`);
   }
-  return shards.map(({ catalog }, number) => ({ catalog, state: restored.states[number] }));
+  return shards.map(({ catalog, state }, number) => ({
+    catalog,
+    state: restored.states[number],
+    ...(target.type === "time" && { fingerprint: fingerprintOf(state) }),
+  }));
 }
 
 /**
  * A release has a higher revision than the whole copy. So at a revision that includes the release,
  * the target has the range, even if its own writes have passed that revision before the adoption.
+ * The source may have forgotten the release: it's the last decided move of a range without owner.
  */
 function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
-  return states.map((state) => {
-    if (state.incoming === null) return state;
-    const { id, from, start, end } = state.incoming.move;
-    const released = states[from]?.past.find(({ move }) => move === id);
-    if (released === undefined) return state;
-    const tenure = { start, end, since: released.until, source: from, restsUntilMs: 0 };
-    return { ...state, incoming: null, owned: [...state.owned, tenure] };
-  });
+  const finished = [...states];
+  const moves = states.flatMap(({ incoming }) => incoming?.move ?? []);
+  for (const move of moves.sort((one, other) => other.id - one.id)) {
+    const { id, from, to, start, end } = move;
+    const state = states[to];
+    const isOwned = finished.some(({ owned }) => owned.some((one) => overlaps(one, move)));
+    if (state === undefined || isOwned || (states[from]?.decided.move ?? id) < id) continue;
+    const tenure = { start, end, since: Number.MAX_SAFE_INTEGER, source: from, restsUntilMs: 0 };
+    finished[to] = { ...state, incoming: null, owned: [...state.owned, tenure] };
+  }
+  return finished;
 }
 
-async function stateAt(
-  { archive, target, replay }: LayoutRequest,
+/** The last entry of a replay up to a time. Only the entries tell it, because clocks can jump. */
+async function indexAt(
+  { archive, target }: LayoutRequest,
   catalog: Catalog,
-): Promise<ShardState | undefined> {
+  { fulls, last }: Chain,
+): Promise<number> {
+  if (target.type !== "time") return last;
+  const start = fulls.findLast((one) => compareTo(one, target) <= 0)?.index ?? last;
+  for await (const { first, timeMs } of listSegments(archive, catalog, { after: start, last })) {
+    if (timeMs < target.timeMs) continue;
+    const after = Math.max(start, first - 1);
+    for await (const { entries } of readLog(archive, catalog, { after, last })) {
+      const later = entries.find((one) => timeOf(one) > target.timeMs);
+      if (later !== undefined) return later.index - 1;
+    }
+    break;
+  }
+  return last;
+}
+
+async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardState | undefined> {
+  const { archive, target, replay } = request;
   const { samples, directory } = catalog;
-  const base = samples.findLast((one) => compareTo(one, target) <= 0);
-  const later = samples.filter(
-    (one) => compareTo(one, target) > 0 && compareTo(one.since, target) <= 0,
-  );
+  const chains = chainsOf(catalog);
+  const chain = chains.findLast((one) => includes(one, target));
+  if (chain === undefined) throw notRestorable(chains, target);
+  if (samples.length === 0) return undefined;
+  const last = await indexAt(request, catalog, chain);
+  const isReached = ({ index, revision }: StateSample["since"]): boolean =>
+    index <= last && (target.type !== "revision" || revision <= target.revision);
+  const base = samples.findLast(isReached);
+  const later = samples.filter((one) => !isReached(one) && isReached(one.since));
   if (base === undefined) return later.length === 0 ? undefined : await replay(catalog);
   const states: ShardState[] = [];
   try {
@@ -116,10 +148,11 @@ async function stateAt(
  * @throws ArchiveError ARCHIVE_DAMAGED
  */
 export function checkLayout(
-  { catalog, state }: RestoredShard,
+  { catalog, state, fingerprint }: RestoredShard,
   replayed: ShardState | undefined,
 ): void {
-  if (state === undefined ? !isSharded(replayed) : agrees(state, replayed)) return;
+  const isAssumed = !fingerprint || !replayed || fingerprint === fingerprintOf(replayed);
+  if (state === undefined ? !isSharded(replayed) : isAssumed && agrees(state, replayed)) return;
   const what = `objects in ${catalog.directory}/states are missing`;
   throw new ArchiveError("ARCHIVE_DAMAGED", `${what}: put them back, or restore another point`);
 }

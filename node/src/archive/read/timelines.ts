@@ -40,7 +40,10 @@ export class Timelines {
   /** Oldest first. */
   async list(): Promise<readonly Timeline[]> {
     const all = await listNames(this.#store, TIMELINES, timelineName);
-    return all.toSorted((one, other) => one.beganAtMs - other.beganAtMs);
+    // A proposal that was repeated can give one timeline two names.
+    return all
+      .filter(({ clusterId }, at) => clusterId !== all[at - 1]?.clusterId)
+      .sort((one, other) => one.beganAtMs - other.beganAtMs);
   }
 
   async read({ clusterId, beganAtMs, parent }: Timeline): Promise<StoreCatalog> {
@@ -52,7 +55,14 @@ export class Timelines {
       catalogs.set(directory, catalog);
       periods = restrict(periods, periodsOf(catalog), membership);
     }
-    const others = (home.samples.at(-1)?.shards ?? []).flatMap((one) => catalogs.get(one) ?? []);
+    // A sample precedes its segments, so the log may not have reached a shard's removal yet.
+    const lastIndex = lastIndexOf(home);
+    const reached = Math.max(
+      0,
+      home.samples.findLastIndex(({ index }) => index <= lastIndex),
+    );
+    const names = new Set(home.samples.slice(reached).flatMap(({ shards }) => shards));
+    const others = [...names].flatMap((one) => catalogs.get(one) ?? []);
     return { clusterId, beganAtMs, parent, home, shards: [home, ...others], catalogs, periods };
   }
 
@@ -132,9 +142,13 @@ function ambiguous(timelines: readonly StoreCatalog[]): ArchiveError {
   );
 }
 
-/** Whether some shard has no restorable point, or objects after its last one. */
-export function endsInGap({ shards }: StoreCatalog): boolean {
-  return shards.some((one) => (chainsOf(one).at(-1)?.last ?? -1) < lastIndexOf(one));
+/** Whether the latest point is before a gap: of one shard, or of the shards taken together. */
+export function endsInGap({ shards, periods }: StoreCatalog): boolean {
+  const revision = periods.at(-1)?.to.revision ?? -1;
+  return shards.some((one) => {
+    const chain = chainsOf(one).at(-1);
+    return !chain || chain.last < lastIndexOf(one) || chain.from.revision > revision;
+  });
 }
 
 /**

@@ -6,7 +6,7 @@ import type { BackupStatus, RestorablePeriod, ShardBackupStatus } from "@kvclust
 import type { ArchiveState } from "../../kv/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
 import { directoryOf } from "../names.ts";
-import { advertised, restrict } from "../periods.ts";
+import { advertised, isOngoing, restrict } from "../periods.ts";
 import { Leadership, REPORTED_MAX } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
 import { type ArchiverSetup, PROPOSAL_MS } from "./setup.ts";
@@ -30,10 +30,15 @@ export interface ShardReport {
 
 /** @param others the reports of shards 1, 2 and so on */
 export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
+  // A shard that has just left reports nothing, and shard 0 hasn't listed its objects yet.
+  const unknown = Object.entries(home.memberships).filter(
+    ([shard, one]) =>
+      isOngoing(one) && !others.some(({ status }) => directoryOf(status.clusterId) === shard),
+  );
   const periods = others.reduce(
     (common, { status }) =>
       restrict(common, status.periods, home.memberships[directoryOf(status.clusterId)]),
-    home.status.periods,
+    unknown.reduce((left, [, one]) => restrict(left, [], one), home.status.periods),
   );
   const shards = [home, ...others].map(({ status }) => status);
   return {
@@ -111,13 +116,17 @@ export class Archiver {
     else await replica.readBarrier(deadlineMs);
     this.#tick();
     if (action === "full") this.#leadership?.requestFull();
-    const status = this.status();
-    if (status === null || (action === "full" && status.isEnabled && this.#leadership === null))
+    const report = this.report();
+    if (report === null || (action === "full" && report.status.isEnabled && !this.#leadership))
       throw new ReplicaError("NO_LEADER", "the leader has changed");
-    return {
-      status,
-      memberships: Object.fromEntries(this.#leadership?.inventory.memberships() ?? []),
-    };
+    return report;
+  }
+
+  /** Returns null unless this node leads. */
+  report(): ShardReport | null {
+    const status = this.status();
+    const memberships = Object.fromEntries(this.#leadership?.inventory.memberships() ?? []);
+    return status && { status, memberships };
   }
 
   #tick(): void {

@@ -1,7 +1,7 @@
 /** Uploads a snapshot without history as parts. Each is one request, which can be retried. */
 import type { SnapshotSource } from "../../replica/index.ts";
 import { nextChunk, sleep } from "../../shards/index.ts";
-import { createId, type FullBackup, partPath } from "../names.ts";
+import { type FullBackup, partPath } from "../names.ts";
 import { encode, partFormat } from "../objects.ts";
 import { ArchiveError } from "../ports.ts";
 import type { EnabledSetup } from "./setup.ts";
@@ -19,6 +19,7 @@ type Setup = EnabledSetup & { readonly uploader: Uploader };
  */
 export async function uploadParts(
   setup: Setup,
+  id: string,
   onPart: (bytes: number) => void,
 ): Promise<FullBackup> {
   const { storage, runtime, options, uploader } = setup;
@@ -27,7 +28,6 @@ export async function uploadParts(
   );
   try {
     const timeMs = Math.floor(runtime.wallMs());
-    const id = createId(timeMs, () => runtime.random());
     for (let parts = 0, bytes = 0; ; parts += 1) {
       const part = await readPart(source, options.objectBytes);
       if (part === null)

@@ -1,9 +1,10 @@
 /** The leader's picture of its shard's archive: the last listing, and its own uploads since. */
 import type { RestorablePeriod, RestoreTestSummary } from "@kvcluster/protocol";
 import { type Catalog, CatalogReader, listNames } from "../catalog.ts";
-import { type FullBackup, type Marker, TIMELINES, timelineName } from "../names.ts";
+import { type Marker, type StateSample, type Subject, TIMELINES, timelineName } from "../names.ts";
 import {
   type Coverage,
+  isOngoing,
   membershipsOf,
   mergeRanges,
   periodsOf,
@@ -36,6 +37,8 @@ export class Inventory {
   readonly #isHome: boolean;
   /** A listing that is running may miss these. */
   #recent = NOTHING;
+  /** Uploaded since the last listing. Only those that change the shards. */
+  #samples: StateSample[] = [];
   /** The periods of shards that have left the store, by directory. */
   #formerShards = new Map<string, readonly RestorablePeriod[]>();
 
@@ -47,11 +50,20 @@ export class Inventory {
   }
 
   add(uploaded: Partial<Coverage>): void {
+    for (const range of uploaded.ranges ?? []) this.#reader.reopen(range);
     this.coverage = union(this.coverage, { ...NOTHING, ...uploaded });
     this.#recent = union(this.#recent, { ...NOTHING, ...uploaded });
   }
 
-  remove(expiring: readonly FullBackup[]): void {
+  /** @returns whether the shards differ from those in the sample before it */
+  addSample(sample: StateSample): boolean {
+    const before = this.#samples.at(-1) ?? this.catalog?.samples.at(-1);
+    const differs = before?.shards.join() !== sample.shards.join();
+    if (differs) this.#samples.push(sample);
+    return differs;
+  }
+
+  remove(expiring: readonly Subject[]): void {
     const ids = new Set(expiring.map(({ id }) => id));
     this.coverage = {
       ...this.coverage,
@@ -78,6 +90,9 @@ export class Inventory {
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;
     this.#formerShards = former;
     this.catalog = catalog;
+    this.#samples = this.#samples.filter(
+      ({ index }) => index > (catalog.samples.at(-1)?.index ?? 0),
+    );
     this.coverage = union(catalog, this.#recent);
     return catalog;
   }
@@ -90,14 +105,14 @@ export class Inventory {
   }
 
   memberships(): Map<string, RestorablePeriod> {
-    return membershipsOf(this.catalog?.samples ?? []);
+    return membershipsOf([...(this.catalog?.samples ?? []), ...this.#samples]);
   }
 
   /** On shard 0, without the times that need a former shard's missing objects. */
   periods(): readonly RestorablePeriod[] {
-    const memberships = this.memberships();
-    return [...this.#formerShards].reduce(
-      (periods, [shard, own]) => restrict(periods, own, memberships.get(shard)),
+    const former = [...this.memberships()].filter(([, one]) => this.#isHome && !isOngoing(one));
+    return former.reduce(
+      (periods, [shard, one]) => restrict(periods, this.#formerShards.get(shard) ?? [], one),
       periodsOf(this.coverage),
     );
   }

@@ -6,7 +6,7 @@ import type { BackupProblem, ShardBackupStatus } from "@kvcluster/protocol";
 import type { ArchiveState, ArchiveStep } from "../../kv/index.ts";
 import { sleep, tolerate } from "../../shards/index.ts";
 import { type Catalog, lastIndexOf } from "../catalog.ts";
-import { fullPath, markerPath } from "../names.ts";
+import { createId, fullPath, markerPath } from "../names.ts";
 import { NO_BYTES, readObject } from "../objects.ts";
 import { ArchiveError } from "../ports.ts";
 import { expire, obsoletePaths, planRetention, type RetentionPlan } from "../retention.ts";
@@ -24,6 +24,7 @@ export const REPORTED_MAX = 10;
 const OBJECTS_PER_CHECKPOINT = 2;
 /** A denied delete doesn't end a retention pass, but this many do. */
 const FAILED_DELETES_MAX = 100;
+const CLOCK_ERROR_MS_MAX = 600_000;
 
 export class Leadership {
   readonly term: number;
@@ -37,11 +38,10 @@ export class Leadership {
   #bytesSinceCheckpoint = 0;
   #isCheckpointDue = false;
   #scanDueAtMs = 0;
-  #shardCount = 0;
   #retention: { readonly catalog: Catalog; readonly plan: RetentionPlan } | null = null;
   /** No kept object is from before this entry. */
   #oldestIndex = 0;
-  #full = { requests: 0, bytes: 0, startedAtMs: 0 };
+  #full = { requests: 0, bytes: 0, id: "" };
   #schedule: { readonly afterMs: number; readonly dueMs: number | null } | null = null;
 
   constructor(setup: EnabledSetup, start: ArchiveState, onGap: () => void) {
@@ -53,6 +53,12 @@ export class Leadership {
     this.#log = new LogArchiver(this.#setup, start, {
       isLeader: () => !this.#hasEnded,
       onGap,
+      // The listing finds a former shard's periods, and a checkpoint gives all a common time.
+      onSample: (sample) => {
+        if (!this.inventory.addSample(sample)) return;
+        this.#scanDueAtMs = 0;
+        this.#isCheckpointDue = true;
+      },
       onSegment: (range, bytes) => {
         this.inventory.add({ ranges: [range] });
         this.#bytesSinceCheckpoint += bytes;
@@ -104,7 +110,8 @@ export class Leadership {
     list.runAfter(runtime.monotonicMs() >= this.#scanDueAtMs ? 0 : options.checkpointMs, () =>
       this.#list(),
     );
-    if (log.problem === null && this.#isFullDue()) full.runAfter(0, () => this.#uploadFull());
+    if (log.problem === null && this.#isFullDue())
+      full.runAfter(0, () => this.#uploadFull(archive));
     if (this.#retention !== null) this.#tasks.delete.runAfter(0, () => this.#deleteObsolete());
   }
 
@@ -140,15 +147,9 @@ export class Leadership {
     };
   }
 
-  async #uploadLog(): Promise<void> {
-    const shardCount = this.#setup.replica.status().state.settings.sharding?.map.shards.length ?? 0;
+  #uploadLog(): Promise<void> {
     this.#logBytes.growth = 0;
-    await this.#log.flush();
-    // The listing tells since when each shard is needed, and a checkpoint gives all a common time.
-    if (shardCount === this.#shardCount) return;
-    this.#shardCount = shardCount;
-    this.#scanDueAtMs = 0;
-    this.#isCheckpointDue = true;
+    return this.#log.flush();
   }
 
   #propose(step: ArchiveStep): Promise<unknown> {
@@ -188,18 +189,23 @@ export class Leadership {
       (catalog.manifests.at(-1)?.index ?? 0) > (coverage.fulls.at(-1)?.index ?? 0) ||
       !this.inventory.reaches(this.#log.index) ||
       this.#log.index - (coverage.fulls.at(-1)?.index ?? 0) >= options.fullEntriesMax ||
+      // A clock that was far ahead must not suspend the schedule.
+      (coverage.fulls.at(-1)?.timeMs ?? 0) > runtime.wallMs() + CLOCK_ERROR_MS_MAX ||
       runtime.wallMs() >= (this.#nextFullMs() ?? Number.POSITIVE_INFINITY)
     );
   }
 
-  async #uploadFull(): Promise<void> {
+  async #uploadFull(archive: ArchiveState): Promise<void> {
     const { uploader, runtime, log } = this.#setup;
     const { requests } = this.#full;
-    this.#full = { requests, bytes: 0, startedAtMs: runtime.wallMs() };
-    const full = await uploadParts(this.#setup, (bytes) => {
+    this.#full = { requests, bytes: 0, id: createId(runtime.wallMs(), () => runtime.random()) };
+    const full = await uploadParts(this.#setup, this.#full.id, (bytes) => {
       this.#full.bytes = bytes;
       this.#checkLeader();
     });
+    if (this.inventory.coverage.fulls.length > 0) await uploader.renewKeys().catch(tolerate);
+    // Commits every entry that was appended before the backup's time.
+    await this.#checkpoint(this.#setup.replica.status().state.settings.archive ?? archive);
     // So that the backup is never ahead of the segments and the state samples.
     await this.#log.flush();
     this.#checkLeader();
@@ -227,8 +233,9 @@ export class Leadership {
 
   async #scan(): Promise<void> {
     const { runtime, options, replica, uploader, destination } = this.#setup;
-    // Parts from after this time may get a manifest that the listing misses.
-    const openSinceMs = this.#tasks.full.isRunning ? this.#full.startedAtMs : runtime.wallMs();
+    // First, so that only the running backup can get a manifest that the listing misses.
+    const { directories } = await destination.store.list(`${uploader.directory}/parts`);
+    const partIds = directories.filter((id) => !this.#tasks.full.isRunning || id !== this.#full.id);
     const catalog = await this.inventory.scan();
     uploader.recheck();
     await replica.readBarrier(PROPOSAL_MS);
@@ -238,13 +245,12 @@ export class Leadership {
       throw new ArchiveError("ARCHIVE_FORKED", `${why}: give this cluster another backup.url`);
     }
     const timeMs = runtime.wallMs();
-    const plan = planRetention(catalog, options, timeMs);
+    const plan = planRetention({ ...catalog, partIds }, options, timeMs);
     if (plan === null) return;
     this.inventory.remove(plan.expiring);
     await expire(destination.store, catalog, { ...plan, timeMs });
     this.#oldestIndex = plan.oldestIndex;
-    const abandonedBeforeMs = Math.min(plan.abandonedBeforeMs, openSinceMs - 1);
-    this.#retention = { catalog, plan: { ...plan, abandonedBeforeMs } };
+    this.#retention = { catalog, plan };
   }
 
   /** A standby has taken over. Only someone with an encryption key can make this marker. */

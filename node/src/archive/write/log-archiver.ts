@@ -8,7 +8,15 @@ import { ByteWriter } from "../../codec/index.ts";
 import { type ArchiveState, fingerprintOf, shardStateFormat } from "../../kv/index.ts";
 import { type Entry, toLogIndex } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import { createId, directoryOf, type LogRange, samplePath, segmentPath } from "../names.ts";
+import { CatalogReader } from "../catalog.ts";
+import {
+  createId,
+  directoryOf,
+  type LogRange,
+  type StateSample,
+  samplePath,
+  segmentPath,
+} from "../names.ts";
 import { encode, finishSegment, timeOf, writeEntry } from "../objects.ts";
 import { pointOf } from "../periods.ts";
 import type { EnabledSetup } from "./setup.ts";
@@ -20,9 +28,16 @@ const READ_BYTES_MAX = 256 * 1024;
 export interface LogEvents {
   /** Once it's false, a backlog is left to the next leader. */
   isLeader(): boolean;
+  onSample(sample: StateSample): void;
   onSegment(range: LogRange, bytes: number): void;
   /** The log has lost entries that weren't archived. Called once for consecutive losses. */
   onGap(): void;
+}
+
+/** The state up to which a flush archives. */
+interface Goal extends StateSummary {
+  /** No entry after it has an earlier time. */
+  readonly openMs: number;
 }
 
 export class LogArchiver {
@@ -35,6 +50,8 @@ export class LogArchiver {
   /** Of the last state sample. */
   #fingerprint = "";
   #isInGap = false;
+  /** The checkpoint at which this leader began. */
+  readonly #startIndex: number;
   /** The time of the oldest entry that isn't archived. */
   #pendingSinceMs: number | null = null;
 
@@ -46,6 +63,7 @@ export class LogArchiver {
     this.#setup = setup;
     this.#events = events;
     this.index = start.index;
+    this.#startIndex = start.index;
     this.point = pointOf(start);
   }
 
@@ -71,7 +89,9 @@ export class LogArchiver {
   }
 
   async #flush(): Promise<void> {
-    const goal = this.#state;
+    const { raft, state } = this.#setup.replica.status();
+    const hasMore = raft.lastIndex > state.appliedIndex;
+    const goal = { ...state, openMs: hasMore ? 0 : Math.floor(this.#setup.runtime.wallMs()) };
     await this.#sampleState(goal);
     while (this.index < goal.appliedIndex) {
       await this.#uploadSegment(goal);
@@ -92,28 +112,25 @@ export class LogArchiver {
       index,
       revision,
       timeMs: Math.floor(runtime.wallMs()),
-      since: this.point,
+      since: { index: this.index, ...this.point },
       shards,
     };
     await uploader.put(samplePath(uploader.directory, sample), encode(shardStateFormat, sharding));
     this.#fingerprint = fingerprintOf(sharding);
+    this.#events.onSample(sample);
   }
 
-  async #uploadSegment(goal: StateSummary): Promise<void> {
+  async #uploadSegment(goal: Goal): Promise<void> {
     const { uploader, runtime } = this.#setup;
     const { writer, last, latestMs } = await this.#readSegment(goal.appliedIndex);
-    if (last === this.index) {
-      // What remains of the backlog would be useless: no full backup precedes it.
-      if (!this.#isInGap) this.#events.onGap();
-      this.#isInGap = true;
-      this.index = goal.appliedIndex;
-      return;
-    }
+    if (last === this.index) return await this.#skipTrimmed(goal);
     // The state is known only at the goal.
     const state = last === goal.appliedIndex ? goal : null;
+    // A time is restorable only if the next entry can't be of the same millisecond.
+    const closedMs = latestMs < (state?.openMs ?? 0) ? latestMs : latestMs - 1;
     const point = {
       revision: (state ?? this.point).revision,
-      timeMs: latestMs || this.point.timeMs,
+      timeMs: latestMs > 0 ? closedMs : this.point.timeMs,
     };
     const range = {
       first: this.index + 1,
@@ -129,6 +146,26 @@ export class LogArchiver {
     this.#isInGap = false;
     this.#pendingSinceMs = last < this.#state.appliedIndex ? latestMs || null : null;
     this.#events.onSegment(range, plain.length);
+  }
+
+  /** The log lacks the next entry. That is no gap if another leader has archived it. */
+  async #skipTrimmed(goal: Goal): Promise<void> {
+    const { destination, uploader, replica } = this.#setup;
+    let archived = this.#state.settings.archive?.index ?? 0;
+    if (this.index === this.#startIndex) {
+      // The last leader went on after its checkpoint, and this one has since got a snapshot.
+      const { ranges } = await new CatalogReader(destination.store, uploader.directory).read();
+      const { firstIndex } = replica.status().raft;
+      archived = Math.max(archived, ranges.find(({ last }) => last + 1 >= firstIndex)?.last ?? 0);
+    }
+    if (archived > this.index) {
+      this.index = Math.min(archived, goal.appliedIndex);
+      return;
+    }
+    if (!this.#isInGap) this.#events.onGap();
+    this.#isInGap = true;
+    // What remains of the backlog would be useless: no full backup precedes it.
+    this.index = goal.appliedIndex;
   }
 
   async #readSegment(goalIndex: number) {

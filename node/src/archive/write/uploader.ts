@@ -39,6 +39,13 @@ export class Uploader {
     await destination.store.put(path, sealed);
   }
 
+  /** A node can't check its keys' copies for damage, or for a KMS key that is being retired. */
+  async renewKeys(): Promise<void> {
+    const { destination } = this.#setup;
+    for (const key of destination.recoverableKeys())
+      await destination.store.put(`${this.directory}/keys/${key.name}`, await key.encrypt());
+  }
+
   async #prepare(): Promise<void> {
     const { destination, shard, clusterId } = this.#setup;
     const { store } = destination;

@@ -41,6 +41,10 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
   if (state === null) return failed(view, "CONFLICT");
   if (step.type === "widenLease") return applyWidening(view, sink, step);
   if (step.type === "endGuest") return applyGuestEnd(view, sink, step);
+  // A new shard wouldn't be demoted, so it would accept writes to the ranges that it gets.
+  const addsShard = step.type === "configure" && step.map.shards.length > state.map.shards.length;
+  if (addsShard && state.shard === 0 && view.settings.demotedAt !== undefined)
+    return failed(view, "DEMOTED");
   const context = { view, sink, state };
   if (step.type === "advance") advance(context, step.revision);
   else {

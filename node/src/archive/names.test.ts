@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fullAt, pointAt, segmentOf } from "../../testing/archive/sample-archive.ts";
+import { SHARDS_MAX } from "../kv/index.ts";
+import {
+  fullName,
+  markerName,
+  type NameFormat,
+  sampleName,
+  segmentName,
+  timelineName,
+} from "./names.ts";
+
+function check<T>(format: NameFormat<T>, value: T, unpadded: string): void {
+  const name = format.write(value);
+  assert.equal(name.replaceAll(/\b0+(?=\d)/g, ""), unpadded);
+  assert.deepEqual(format.read(name), value);
+  for (const foreign of ["", ".DS_Store", unpadded, `${name}-1`, name.replace("00", "xx")])
+    assert.equal(format.read(foreign), null, foreign);
+}
+
+test("names keep their format, and foreign ones are ignored", () => {
+  check(timelineName, { clusterId: "a", beganAtMs: 5, parent: "" }, "a-5-_");
+  check(
+    segmentName,
+    { ...segmentOf(1, 2), revision: 2 ** 53 - 1 },
+    "1-2-9007199254740991-20-0-1.2",
+  );
+  check(fullName, { ...fullAt(3), revision: 4, bytes: 9 }, "3-4-30-1-9-30.f");
+  check(sampleName, { ...pointAt(3), since: pointAt(2), shards: ["b", "c"] }, "3-2-2-20-3-30-b.c");
+  const subject = { timeMs: 1, id: "2.f", index: 3 };
+  check(markerName, { type: "expired", ...subject }, "expired-1-2.f-3");
+  check(markerName, { type: "tested", ...subject, durationMs: 4, error: "" }, "tested-1-2.f-3-4-_");
+  check(markerName, { type: "promoted", timeMs: 1 }, "promoted-1");
+});
+
+test("the sample of the largest store fits into a file name", () => {
+  const shards = Array.from({ length: SHARDS_MAX - 1 }, () => "12345678");
+  assert.ok(sampleName.write({ ...pointAt(1), since: pointAt(0), shards }).length <= 255);
+});

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { RestoreTarget } from "@kvcluster/protocol";
+import { MemoryStore } from "../../../testing/archive/memory-store.ts";
+import { SampleArchive } from "../../../testing/archive/sample-archive.ts";
+import { timelineName } from "../names.ts";
+import { isDemoted, pinTarget, Timelines } from "./timelines.ts";
+
+const LATEST = { type: "latest" } as const;
+
+/** A timeline with a full backup at `index`, and nine entries after it. */
+function begin(clusterId: string, index: number, { parent = "", store = new MemoryStore() } = {}) {
+  const name = timelineName.write({ clusterId, beganAtMs: 10 * index, parent });
+  return new SampleArchive(clusterId, store)
+    .add(`timelines/${name}`)
+    .fulls(index)
+    .log(index + 1, index + 9);
+}
+
+function select({ store }: SampleArchive, target: RestoreTarget = LATEST) {
+  return new Timelines(store).select(null, target);
+}
+
+test("in a chain of timelines, the target selects one", async () => {
+  const archive = begin("b", 20, { ...begin("a", 1), parent: "a" });
+  assert.equal((await select(archive)).clusterId, "b");
+  assert.equal((await select(archive, { type: "time", timeMs: 50 })).clusterId, "a");
+  await assert.rejects(select(archive, { type: "time", timeMs: 150 }), { code: "ARCHIVE_GAP" });
+  await assert.rejects(select(new SampleArchive()), { code: "ARCHIVE_EMPTY" });
+});
+
+test("neither a blank cluster nor a copy hides the real one, unless it was promoted", async () => {
+  await assert.rejects(select(begin("b", 20, begin("a", 1))), { code: "TIMELINE_AMBIGUOUS" });
+  const real = begin("a", 1);
+  await assert.rejects(select(begin("b", 5, { ...real, parent: "a" })), {
+    code: "TIMELINE_AMBIGUOUS",
+  });
+  assert.equal((await select(real.mark({ type: "promoted", timeMs: 50 }))).clusterId, "b");
+});
+
+test("a timeline that has begun twice is one", async () => {
+  assert.equal((await select(begin("a", 2, begin("a", 1)))).clusterId, "a");
+});
+
+test("the latest point is one that all shards have, and never one before a gap", async () => {
+  const home = begin("a", 1).sample(1, ["s"]);
+  const shard = new SampleArchive("s", home.store).fulls(1).log(2, 4);
+  const latest = async () => pinTarget(await select(home), LATEST);
+  assert.deepEqual(await latest(), { type: "revision", revision: 4 });
+  shard.log(12, 15);
+  await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
+  shard.fulls(13);
+  await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
+  // The sample of the shard's removal is ahead of the log.
+  home.log(11, 14).sample(20, []);
+  assert.deepEqual(await latest(), { type: "revision", revision: 14 });
+});
+
+test("a store is demoted once all shards have archived the highest demotion", async () => {
+  const home = begin("a", 1).sample(1, ["s"]).log(11, 12, { demotedAt: 12 });
+  const shard = new SampleArchive("s", home.store).fulls(1).log(2, 4, { demotedAt: 4 });
+  assert.equal(isDemoted(await select(home)), false);
+  shard.log(5, 12, { demotedAt: 4 });
+  assert.equal(isDemoted(await select(home)), true);
+});
+
+test("repeated listings find a segment that a wrong clock has put into an old hour", async () => {
+  const archive = begin("a", 1).log(11, 11, { timeMs: 1e7 }).log(12, 12, { timeMs: 2e7 });
+  const timelines = new Timelines(archive.store);
+  const store = await timelines.select(null, LATEST);
+  archive.log(13, 13);
+  assert.equal((await timelines.read(store)).periods[0]?.to.revision, 13);
+});

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SampleArchive } from "../../testing/archive/sample-archive.ts";
+import { periodsOf } from "./periods.ts";
+import { expire, obsoletePaths, planRetention } from "./retention.ts";
+
+const POLICY = { retentionMs: 150, fullBackupsMin: 1, graceMs: 20 };
+
+function fourBackups(): SampleArchive {
+  const archive = new SampleArchive().fulls(10, 20, 30, 40);
+  for (let first = 9; first < 45; first += 4) archive.log(first, first + 3);
+  return archive;
+}
+
+/** @returns the periods after a pass, and the number of objects that it has deleted */
+async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) {
+  const { store } = archive;
+  const { directories: partIds } = await store.list("a/parts");
+  const catalog = await archive.catalog();
+  const plan = planRetention({ ...catalog, partIds }, { ...POLICY, fullBackupsMin }, timeMs);
+  if (plan === null) return null;
+  await expire(store, catalog, { ...plan, timeMs });
+  const periods = periodsOf(await archive.catalog());
+  const paths = await Array.fromAsync(obsoletePaths(store, catalog, plan));
+  for (const path of paths) {
+    await store.delete(path);
+    assert.deepEqual(periodsOf(await archive.catalog()), periods, `${path} was advertised`);
+  }
+  return [periods.map(({ from, to }) => `${from.revision}-${to.revision}`).join(), paths.length];
+}
+
+test("the newest backup before the period stays, and older ones outlast the grace period", async () => {
+  const archive = fourBackups();
+  assert.deepEqual(await pass(archive, 400), ["20-44", 0]);
+  assert.deepEqual(await pass(archive, 419), ["20-44", 0]);
+  assert.deepEqual(await pass(archive, 420), ["20-44", 5]);
+});
+
+test("only usable backups count towards the minimum", async () => {
+  const archive = fourBackups().mark({ type: "damaged", timeMs: 0, id: "400.f", index: 40 });
+  assert.deepEqual(await pass(archive, 9000, 2), ["20-44", 0]);
+  assert.equal(await pass(new SampleArchive().log(1, 5), 9000), null);
+});
+
+test("what the last test has restored stays, and the segments after it expire", async () => {
+  const tested = {
+    type: "tested",
+    timeMs: 1,
+    id: "100.f",
+    index: 16,
+    durationMs: 1,
+    error: "",
+  } as const;
+  const archive = fourBackups()
+    .mark(tested)
+    .mark({ ...tested, timeMs: 2, id: "200.f", error: "X" });
+  assert.deepEqual(await pass(archive, 9000), ["10-16,40-44", 0]);
+  assert.deepEqual(await pass(archive, 9020), ["10-16,40-44", 12]);
+  assert.deepEqual(await pass(archive, 9040), ["10-16,40-44", 0]);
+});
+
+test("parts without a manifest are deleted after the grace period, but foreign ones never", async () => {
+  const archive = fourBackups().add("a/parts/100.x/0").add("a/parts/mine/0");
+  assert.deepEqual(await pass(archive, 119), ["10-44", 0]);
+  assert.deepEqual(await pass(archive, 120), ["10-44", 1]);
+});

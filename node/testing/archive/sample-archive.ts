@@ -1,0 +1,89 @@
+/** Archives that are made by hand. Entry n has the revision n and the time 10 n. */
+import { type Catalog, CatalogReader } from "../../src/archive/catalog.ts";
+import type { Archive } from "../../src/archive/index.ts";
+import {
+  type FullBackup,
+  fullPath,
+  type Marker,
+  markerPath,
+  partPath,
+  type Segment,
+  samplePath,
+  segmentPath,
+} from "../../src/archive/names.ts";
+import { finishSegment, NO_BYTES, writeEntry } from "../../src/archive/objects.ts";
+import { ArchiveError } from "../../src/archive/ports.ts";
+import { ByteWriter } from "../../src/codec/index.ts";
+import { toLogIndex, toTerm } from "../../src/raft/index.ts";
+import { MemoryStore } from "./memory-store.ts";
+
+export function pointAt(index: number): { index: number; revision: number; timeMs: number } {
+  return { index, revision: index, timeMs: 10 * index };
+}
+
+export function fullAt(index: number): FullBackup {
+  return { ...pointAt(index), parts: 1, bytes: 1, id: `${10 * index}.f` };
+}
+
+export function segmentOf(first: number, last: number): Segment {
+  return { first, last, revision: last, timeMs: 10 * last, demotedAt: 0, id: `${first}.${last}` };
+}
+
+/** One shard's directory. */
+export class SampleArchive implements Archive {
+  readonly store: MemoryStore;
+  readonly directory: string;
+  /** An empty object counts as damaged. */
+  readonly cipher: Archive["cipher"] = {
+    seal: (_, plain) => plain,
+    open: (path, sealed) =>
+      sealed.length > 0
+        ? Promise.resolve(sealed)
+        : Promise.reject(new ArchiveError("ARCHIVE_DAMAGED", path)),
+  };
+
+  constructor(directory = "a", store: MemoryStore = new MemoryStore()) {
+    this.directory = directory;
+    this.store = store;
+  }
+
+  fulls(...indexes: readonly number[]): this {
+    for (const full of indexes.map(fullAt))
+      this.add(partPath(this.directory, full.id, 0)).add(fullPath(this.directory, full));
+    return this;
+  }
+
+  /** @param change `forkAt` is the first entry with another term */
+  log(
+    first: number,
+    last: number,
+    change: Partial<Segment> & { forkAt?: number; isDamaged?: true } = {},
+  ): this {
+    const writer = new ByteWriter();
+    for (let index = first; index <= last; index += 1) {
+      const term = toTerm(index >= (change.forkAt ?? last + 1) ? 2 : 1);
+      writeEntry(writer, { index: toLogIndex(index), term, type: "noop", data: NO_BYTES });
+    }
+    const path = segmentPath(this.directory, { ...segmentOf(first, last), ...change });
+    return this.add(path, change.isDamaged ? NO_BYTES : finishSegment(writer, null));
+  }
+
+  sample(index: number, shards: readonly string[]): this {
+    return this.add(
+      samplePath(this.directory, { ...pointAt(index), since: pointAt(index - 1), shards }),
+    );
+  }
+
+  mark(marker: Marker): this {
+    return this.add(markerPath(this.directory, marker));
+  }
+
+  add(path: string, bytes: Uint8Array = NO_BYTES): this {
+    this.store.objects.set(path, bytes);
+    return this;
+  }
+
+  catalog(): Promise<Catalog> {
+    return new CatalogReader(this.store, this.directory).read();
+  }
+}

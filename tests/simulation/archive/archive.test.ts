@@ -1,0 +1,53 @@
+/** The same seeds each time. See also ../new-seeds.long.test.ts, and the mutants. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Coverage } from "../checks/coverage.test-kit.ts";
+import { describeFailure } from "../report.test-kit.ts";
+import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
+import { Simulation } from "../simulator/simulation.test-kit.ts";
+import { loadSystem, shippedSource } from "../system.test-kit.ts";
+
+/** Short runs. The long tier draws any. */
+const RUNS = [
+  { name: "a cluster", Simulator: Simulation, seeds: [7, 8, 11, 12, 14] },
+  { name: "three shards", Simulator: ShardedSimulation, seeds: [11, 16, 19] },
+];
+const REACHED = [
+  "bucket delete",
+  "bucket put after its failure",
+  "demotions archived",
+  "fault bucket outage",
+  "fault clockJump",
+  "gaps in the archive",
+  "layouts from samples",
+  "reported points checked",
+  "restores after a key's release",
+  "restores inside a move, by revision",
+  "restores inside a move, by time",
+  "snapshots installed",
+];
+
+const system = await loadSystem(shippedSource);
+const reached = new Coverage();
+
+for (const { name, Simulator, seeds } of RUNS) {
+  const light =
+    Simulator === Simulation ? { thinkUs: 60_000, rounds: 1 } : { votersWanted: 1, machines: 1 };
+  for (const seed of seeds) {
+    test(`the archive of ${name} keeps every guarantee with seed ${seed}`, async () => {
+      const outcome = await new Simulator(system, seed, { ...light, isArchived: true }).run();
+      assert.ok(outcome.violation === null, describeFailure(outcome));
+      reached.add(outcome.coverage);
+    });
+  }
+}
+
+test("the runs reached what they are for", () => {
+  const missed = REACHED.filter((what) => reached.get(what) === 0);
+  assert.deepEqual(missed, []);
+});
+
+test("the same seed gives the same trace", async () => {
+  const play = () => new Simulation(system, 12, { isArchived: true, safetyUs: 2_000_000 }).run();
+  assert.equal((await play()).traceHash, (await play()).traceHash);
+});

@@ -1,0 +1,196 @@
+/** Picks points that a listing or the leaders advertise, and requires that they restore. */
+import { isDeepStrictEqual } from "node:util";
+import type { BackupStatus, RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
+import type { ShardReport, StoreCatalog, Timelines } from "../../../node/src/archive/index.ts";
+import type { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import { sameRecord } from "../checks/model.test-kit.ts";
+import { assertProperty } from "../checks/violation.test-kit.ts";
+import { type Bucket, LATE_US_MAX, type Surroundings } from "./bucket.test-kit.ts";
+import { PROPERTIES, Restores, type Truth } from "./restores.test-kit.ts";
+
+const LATEST = { type: "latest" } as const;
+
+interface AuditorSetup {
+  readonly truth: Truth;
+  readonly bucket: Bucket;
+  readonly graceMs: number;
+  /** By shard; null if it has no leader. */
+  reports(): readonly (ShardReport | null)[];
+}
+
+export class Auditor {
+  readonly #world: Surroundings;
+  readonly #setup: AuditorSetup;
+  readonly #restores: Restores;
+  /** It keeps its listings and its states for the whole run. */
+  readonly #standby: { readonly timelines: Timelines; readonly states: Map<string, ArchivedState> };
+  /** A restore that has listed the archive, and downloads at the next check. */
+  #running: { readonly store: StoreCatalog; readonly endsAtUs: number } | null = null;
+
+  constructor(world: Surroundings, setup: AuditorSetup) {
+    const { contents } = setup.bucket;
+    this.#world = world;
+    this.#setup = setup;
+    this.#restores = new Restores(world, setup.truth, contents);
+    this.#standby = { timelines: new world.system.archive.Timelines(contents), states: new Map() };
+  }
+
+  async checkSomePoints(): Promise<void> {
+    const { random, queue, system } = this.#world;
+    const running = this.#running;
+    this.#running = null;
+    if (running !== null && queue.nowUs < running.endsAtUs && this.#restores.areClocksRight)
+      await this.#restores.check(running.store, this.#pick(random.pick(running.store.periods)));
+    const store = await this.#list();
+    if (store === null) return;
+    for (const period of this.#status()?.periods ?? []) this.#checkReported(store, period);
+    if (store.periods.length === 0) return;
+    this.#restores.usedKeys.clear();
+    await this.#restores.check(store, this.#pick(random.pick(store.periods)));
+    this.#checkKeys(store);
+    await this.#standby.timelines.read(store);
+    if (random.chance(0.5) && !system.archive.endsInGap(store))
+      await this.#restores.check(store, LATEST, this.#standby.states);
+    const endsAtUs = queue.nowUs + this.#setup.graceMs * 1000 - 2 * LATE_US_MAX;
+    if (random.chance(0.3)) this.#running = { store, endsAtUs };
+  }
+
+  async checkAllPeriods(): Promise<void> {
+    const store = await this.#list();
+    assertProperty(store !== null, PROPERTIES.catchesUp, () => "the archive is empty");
+    this.#restores.usedKeys.clear();
+    for (const period of store.periods) {
+      await this.#restores.check(store, { type: "revision", revision: period.from.revision });
+      for (let count = 0; count < 3; count += 1)
+        await this.#restores.check(store, this.#pick(period));
+    }
+    await this.#checkComplete(store, PROPERTIES.catchesUp);
+    this.#checkKeys(store);
+  }
+
+  /** @returns whether a planned promotion would proceed now */
+  async checkDemotion(): Promise<boolean> {
+    const store = await this.#list();
+    if (store === null || !this.#world.system.archive.isDemoted(store)) return false;
+    await this.#checkComplete(store, PROPERTIES.demotion);
+    this.#world.coverage.count("demotions archived");
+    return true;
+  }
+
+  /** Makes retention keep the newest full backup, as a restore test that passes does. */
+  async recordTest(): Promise<void> {
+    const { chainsOf, markerPath, NO_BYTES } = this.#world.system.archive;
+    for (const catalog of (await this.#list())?.shards ?? []) {
+      const chain = chainsOf(catalog).at(-1);
+      if (chain === undefined) continue;
+      const subject = { id: chain.fulls.at(-1)?.id ?? "", index: chain.last };
+      const marker = {
+        type: "tested",
+        ...subject,
+        timeMs: chain.to.timeMs,
+        durationMs: 0,
+        error: "",
+      } as const;
+      await this.#setup.bucket.contents.put(markerPath(catalog.directory, marker), NO_BYTES);
+    }
+  }
+
+  /** @returns what hasn't caught up; empty if everything has */
+  async findLag(): Promise<string> {
+    const { endsInGap, summarize } = this.#world.system.archive;
+    const { truth } = this.#setup;
+    const [store, status] = [await this.#list(), this.#status()];
+    if (store === null || endsInGap(store)) return "a full backup";
+    const written = Math.max(
+      ...truth.keys().map((key) => truth.versions(key).at(-1)?.revision ?? 0),
+    );
+    const hasAll = ({ periods }: StoreCatalog): boolean =>
+      (periods.at(-1)?.to.revision ?? 0) >= written;
+    if (!hasAll(store)) return `revision ${written} in ${JSON.stringify(store.periods)}`;
+    if (!hasAll(await this.#standby.timelines.read(store))) return "the standby";
+    if (
+      !status?.shards.every(
+        (one) => one.isRestorable && one.problems.length === 0 && !one.runningFull,
+      )
+    )
+      return "the leaders";
+    const listed = summarize(store).periods.at(-1);
+    const isReported = isDeepStrictEqual(listed, status.periods.at(-1));
+    return isReported && (listed || store.catalogs.size > 1)
+      ? ""
+      : `a report of ${JSON.stringify(listed)}`;
+  }
+
+  async #list(): Promise<StoreCatalog | null> {
+    const timelines = new this.#world.system.archive.Timelines(this.#setup.bucket.contents);
+    return (await timelines.list()).length === 0 ? null : await timelines.select(null, LATEST);
+  }
+
+  #status(): BackupStatus | null {
+    const reports = this.#setup.reports();
+    const [home, ...others] = reports.filter((one) => one !== null);
+    return home && !reports.includes(null)
+      ? this.#world.system.archive.combineReports(home, others)
+      : null;
+  }
+
+  /** Often one of the ends. */
+  #pick({ from, to }: RestorablePeriod): RestoreTarget {
+    const { random } = this.#world;
+    const within = (min: number, max: number): number =>
+      random.chance(0.4) ? random.pick([min, max]) : random.integer(min, max);
+    return from.timeMs <= to.timeMs && random.chance(0.5)
+      ? { type: "time", timeMs: within(from.timeMs, to.timeMs) }
+      : { type: "revision", revision: within(from.revision, to.revision) };
+  }
+
+  /** A leader learns only at its next listing that another one has expired a full backup. */
+  #checkReported(store: StoreCatalog, period: RestorablePeriod): void {
+    const { includes, compareTo } = this.#world.system.archive;
+    for (let count = 0; count < 8; count += 1) {
+      const target = this.#pick(period);
+      if (target.type === "time" && !this.#restores.areClocksRight) continue;
+      const isExpired = [...store.catalogs.values()].some(({ markers, fulls, directory }) => {
+        const isRemoved = !store.shards.some((one) => one.directory === directory);
+        const next = fulls.find((one) => compareTo(one, target) > 0)?.index ?? -1;
+        return (
+          next >= 0 &&
+          (isRemoved || markers.some((one) => one.type === "expired" && one.index <= next))
+        );
+      });
+      assertProperty(
+        isExpired || store.periods.some((one) => includes(one, target)),
+        PROPERTIES.restorable,
+        () => {
+          return `the leaders report ${JSON.stringify([target, period])}, but a reader lists ${JSON.stringify(store.periods)}`;
+        },
+      );
+      this.#world.coverage.count("reported points checked");
+    }
+  }
+
+  #checkKeys({ home }: StoreCatalog): void {
+    const needed = this.#setup.reports()[0]?.status.keysNeeded;
+    for (const id of this.#restores.usedKeys) {
+      const isStored = this.#setup.bucket.contents.objects.has(`${home.directory}/keys/${id}`);
+      assertProperty(
+        isStored && needed?.includes(id) !== false,
+        PROPERTIES.keys,
+        () => `${id} isn't in ${isStored ? needed : "the bucket"}`,
+      );
+      if (needed?.includes("k1") === false)
+        this.#world.coverage.count("restores after a key's release");
+    }
+  }
+
+  async #checkComplete(store: StoreCatalog, property: string): Promise<void> {
+    const { truth } = this.#setup;
+    const records = await this.#restores.check(store, LATEST);
+    for (const key of truth.keys())
+      assertProperty(
+        sameRecord(records.get(key), truth.versions(key).at(-1)?.record),
+        property,
+        () => `the last change of ${key} is missing`,
+      );
+  }
+}

@@ -1,0 +1,216 @@
+/** The shipped archiver and replicas in simulated time, where the test brings the only faults. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { optionsWith } from "../../../bench/scale/timeouts.ts";
+import { VirtualCluster } from "../../../bench/scale/virtual-cluster.ts";
+import {
+  type Archive,
+  Archiver,
+  type ArchiverOptions,
+  type Destination,
+  fullPath,
+  listSegments,
+  NO_BYTES,
+  Timelines,
+} from "../../../node/src/archive/index.ts";
+import { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import { MemoryStore } from "../../../node/testing/archive/memory-store.ts";
+import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
+import { noKeys } from "../../../node/testing/replica/replica.ts";
+import { SIMULATED_STORAGE } from "../../../node/testing/storage/simulated.ts";
+import { startTrio } from "../three-nodes.test-kit.ts";
+
+const DAY_MS = 86_400_000;
+const LATEST = { type: "latest" } as const;
+const OPTIONS: ArchiverOptions = {
+  ...{ intervalMs: 5000, objectBytes: 2 ** 20, checkpointMs: 60_000, scanMs: 3_600_000 },
+  ...{ fullEntriesMax: 1e7, retentionMs: 14 * DAY_MS, fullBackupsMin: 3, graceMs: DAY_MS },
+};
+
+class ArchivedCluster implements Archive {
+  readonly store = new MemoryStore();
+  readonly cipher: Archive["cipher"] = {
+    seal: (_, plain) => plain,
+    open: async (_, sealed) => sealed,
+  };
+  readonly requests = { put: 0, get: 0, list: 0, delete: 0 };
+  readonly cluster: VirtualCluster;
+  clockErrorMs = 0;
+  /** Called after an object is stored. It delays the response. */
+  onPut = (_path: string): Promise<void> => Promise.resolve();
+
+  constructor(cluster: VirtualCluster) {
+    this.cluster = cluster;
+  }
+
+  /** @param tickMs replaces the archiver's own, so that a day takes fewer steps */
+  start(at: number, options: Partial<ArchiverOptions> = {}, tickMs = 100): Archiver {
+    const { runtime, ...parts } = this.cluster.partsOf(at);
+    const archiver = new Archiver({
+      ...{ ...parts, clusterId: "1".repeat(32), shard: 0, keys: noKeys },
+      options: { ...OPTIONS, ...options },
+      destination: this.#destination(),
+      runtime: {
+        ...runtime,
+        every: (_, task) => runtime.every(tickMs, task),
+        wallMs: () => runtime.wallMs() + this.clockErrorMs,
+      },
+      log: { info: () => undefined, warn: () => undefined },
+    });
+    archiver.start();
+    return archiver;
+  }
+
+  async pass(ms: number): Promise<void> {
+    const { time } = this.cluster;
+    for (const endUs = time.nowUs + ms * 1000; time.nowUs < endUs; time.step())
+      await new Promise((resolve) => process.nextTick(resolve));
+  }
+
+  list() {
+    return new Timelines(this.store).select(null, LATEST);
+  }
+
+  #destination(): Destination {
+    const { store, cipher, requests } = this;
+    const count = <T>(call: keyof typeof requests, response: T): T => {
+      requests[call] += 1;
+      return response;
+    };
+    return {
+      cipher,
+      store: {
+        put: (path, bytes) => count("put", store.put(path, bytes)).then(() => this.onPut(path)),
+        get: (path) => count("get", store.get(path)),
+        list: (path) => count("list", store.list(path)),
+        delete: (path) => count("delete", store.delete(path)),
+      },
+      recoverableKeys: () => [],
+      nextFullMs: (timeMs) => timeMs + DAY_MS,
+    };
+  }
+}
+
+async function startSingle(): Promise<ArchivedCluster> {
+  const timeouts = optionsWith({
+    tickMs: 5000,
+    electionTimeoutMs: 50_000,
+    heartbeatIntervalMs: 5000,
+  });
+  const options = { ...timeouts, historyCheckMs: 60_000 };
+  const cluster = new VirtualCluster({
+    nodes: 1,
+    roundTripUs: 400,
+    options,
+    storage: SIMULATED_STORAGE,
+    seed: 1,
+  });
+  await cluster.elect();
+  await cluster.write(3);
+  return new ArchivedCluster(cluster);
+}
+
+test("scenario 1: segments of two leaders overlap, and backups end inside or beyond one", async () => {
+  const cluster = await startTrio();
+  const archive = new ArchivedCluster(cluster);
+  const archivers = cluster.living.map((at) => archive.start(at, { intervalMs: 200 }));
+  for (const puts of [3, 4, 5]) {
+    await archive.pass(1000);
+    await cluster.write(puts);
+  }
+  const old = await cluster.elect();
+  archivers[old]?.stop();
+  cluster.kill(old, true);
+  const leader = await cluster.elect();
+  await archive.pass(1000);
+  await cluster.write(6);
+  await Promise.all([archivers[leader]?.execute("full", 1000), archive.pass(1000)]);
+  await cluster.write(7);
+  await archive.pass(1000);
+
+  const { home, periods } = await archive.list();
+  const segments = await Array.fromAsync(listSegments(archive, home, { after: 0, last: 1e6 }));
+  assert.ok(segments.some(({ first }, at) => first <= (segments[at - 1]?.last ?? 0)));
+  assert.ok(
+    home.fulls.some(({ index }) =>
+      segments.some(({ first, last }) => first <= index && index < last),
+    ),
+  );
+  assert.deepEqual(
+    periods.map(({ from, to }) => [from.revision, to.revision]),
+    [[1, 26]],
+  );
+  const restore = async (...request: Parameters<ArchivedState["advance"]>) => {
+    const state = new ArchivedState({ archive, createEngine: async () => new MemoryEngine() });
+    await state.advance(...request);
+    return state.built.machine.summary;
+  };
+  for (const full of home.fulls) {
+    const catalog = { ...home, fulls: [full] };
+    for (let { revision } = full; revision <= 26; revision += 1)
+      assert.equal((await restore(catalog, { type: "revision", revision })).revision, revision);
+    assert.equal(
+      (await restore(catalog, LATEST)).hash,
+      cluster.replica(leader).status().state.hash,
+    );
+  }
+
+  const lost = segments.filter(({ revision }) => revision > 10);
+  for (const path of archive.store.objects.keys())
+    if (lost.some(({ id }) => path.endsWith(id))) archive.store.objects.delete(path);
+  assert.equal((await restore((await archive.list()).home, LATEST)).revision, 19);
+});
+
+test("scenario 12: an idle day costs a bounded number of requests", async (t) => {
+  const archive = await startSingle();
+  const archiver = archive.start(0, {}, 5000);
+  await archive.pass(DAY_MS);
+  t.diagnostic(JSON.stringify(archive.requests));
+  const { put, list, ...others } = archive.requests;
+  assert.ok(put < 1500 && list < 2100, `${put} puts, ${list} listings`);
+  assert.ok(others.get + others.delete < 5);
+  const [period] = archiver.status()?.periods ?? [];
+  assert.ok(period && period.to.timeMs - period.from.timeMs > DAY_MS - 180_000);
+});
+
+test("scenario 12: the status has a bounded size after 10,000 backups", async () => {
+  const archive = await startSingle();
+  for (let round = 0; round < 10; round += 1) await archive.cluster.write(1000);
+  for (let index = 1; index <= 10_000; index += 1) {
+    const full = { index, revision: index, timeMs: index, parts: 0, bytes: 0, id: `${index}.a` };
+    await archive.store.put(fullPath("11111111", full), NO_BYTES);
+  }
+  // This store would scan all of its objects for each backup.
+  const list = archive.store.list.bind(archive.store);
+  archive.store.list = (path) => (path.endsWith(".a") ? new MemoryStore().list(path) : list(path));
+  const archiver = archive.start(0, { fullBackupsMin: 20_000 });
+  await archive.pass(10_000);
+  const report = archiver.report();
+  assert.deepEqual([report?.status.periods.length, report?.status.fullBackups.length], [10, 10]);
+  assert.ok(JSON.stringify(report).length < 3000);
+});
+
+test("retention spares a backup that runs for longer than the grace period", async () => {
+  const archive = await startSingle();
+  const archiver = archive.start(0, { scanMs: 1000, graceMs: 1000 });
+  await archive.pass(10_000);
+  const response = Promise.withResolvers<void>();
+  archive.onPut = (path) => (path.includes("/parts/") ? response.promise : Promise.resolve());
+  await Promise.all([archiver.execute("full", 10_000), archive.pass(10_000)]);
+  response.resolve();
+  await archive.pass(10_000);
+  const { fulls, manifests } = (await archive.list()).home;
+  assert.deepEqual([fulls.length, manifests.length], [2, 2]);
+});
+
+test("a backup from a clock that was a year ahead doesn't suspend the schedule", async () => {
+  const archive = await startSingle();
+  const archiver = archive.start(0);
+  for (const errorMs of [365 * DAY_MS, 0]) {
+    archive.clockErrorMs = errorMs;
+    await archive.pass(10_000);
+  }
+  assert.ok(
+    Number(archiver.status()?.nextFullMs) <= archive.cluster.partsOf(0).runtime.wallMs() + DAY_MS,
+  );
+});
