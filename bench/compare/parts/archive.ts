@@ -33,6 +33,7 @@ const SMALLEST_POD = {
   KVCLUSTER_MEMORY_BYTES: String(256 * 1024 ** 2),
   NODE_OPTIONS: "--max-old-space-size=96 --max-semi-space-size=4",
   MALLOC_ARENA_MAX: "2",
+  MALLOC_MMAP_THRESHOLD_: "262144",
 };
 /** Prints a process's peak memory, in KiB, as its last line. */
 const REPORT_PEAK =

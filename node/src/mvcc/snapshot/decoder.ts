@@ -18,7 +18,9 @@ export const ROW_BYTES_MAX: number = 65 * 1024 * 1024;
 
 /** Splits a byte stream into rows, regardless of chunk boundaries. */
 class RowStream {
-  #pieces: Uint8Array[] = [];
+  /** Reused for all chunks. Its `#held` bytes from `#start` on are an incomplete row. */
+  #buffer = new Uint8Array(0);
+  #start = 0;
   #held = 0;
   /** Bytes that the next row takes, as far as is known. */
   #needed = LENGTHS_BYTES;
@@ -40,16 +42,22 @@ class RowStream {
    * @throws DecodeError for a row that is too large or out of order
    */
   push(bytes: Uint8Array): readonly EngineRow[] {
-    this.#pieces.push(bytes.slice());
-    this.#held += bytes.length;
+    this.#append(bytes);
     const rows: EngineRow[] = [];
-    // Pieces are joined only once they complete something, so each byte is copied few times.
-    if (this.#held < this.#needed) return rows;
-    const joined = Buffer.concat(this.#pieces);
-    const used = this.#cut(joined, rows);
-    this.#pieces = used < joined.length ? [joined.subarray(used)] : [];
-    this.#held = joined.length - used;
+    this.#start = this.#cut(this.#buffer.subarray(0, this.#held), rows);
+    this.#held -= this.#start;
+    this.#lastKey = rows.at(-1)?.key.slice() ?? this.#lastKey;
     return rows;
+  }
+
+  #append(bytes: Uint8Array): void {
+    const held = this.#buffer.subarray(this.#start, this.#start + this.#held);
+    const capacity = this.#needed + bytes.length;
+    const mustGrow = capacity > this.#buffer.length;
+    if (mustGrow) this.#buffer = new Uint8Array(capacity + bytes.length);
+    if (mustGrow || this.#start > 0) this.#buffer.set(held);
+    this.#buffer.set(bytes, this.#held);
+    this.#held += bytes.length;
   }
 
   /** @returns bytes that became rows */
