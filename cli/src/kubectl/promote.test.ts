@@ -26,3 +26,10 @@ test("a standby that is Ready isn't taken for a promoted one", async () => {
   assert.match(err, /isn't Ready after 1s/);
   assert.match(kubectl.calls().join(), /"promote":"Planned"/);
 });
+
+test("a repeated promotion reports the loss, and changes nothing", async () => {
+  const conditions = [{ type: "Ready", status: "True" }];
+  const kubectl = standby({ clusterId: "a", conditions, restore: { lostSecondsMax: 4 } });
+  assert.match((await kubectl.plugin(["promote", "store"])).out, /at most 4 s are lost/);
+  assert.doesNotMatch(kubectl.calls().join(), /patch/);
+});

@@ -27,15 +27,18 @@ async function promote(
   const name = cluster.store;
   const { spec, status } = Object(await kubectl.get(RESOURCE, name));
   const archive = spec?.bootstrap?.restore?.archive;
-  if (archive?.follow !== true || status?.clusterId !== undefined) {
+  const hasStore = status?.clusterId !== undefined;
+  if (archive?.follow !== true || (hasStore && status.restore?.lostSecondsMax === undefined)) {
     throw new Error(`${name} isn't a standby. To undo a demotion: kubectl kv demote --undo`);
   }
-  if (flags.force === true && flags.yes !== true) {
+  // A repeated command only waits for the promotion, and reports its result.
+  if (!hasStore && flags.force === true && flags.yes !== true) {
     await session.requireConfirmation(`Promote ${name}, and lose the writes that aren't archived?`);
   }
   const mode = flags.force === true ? "Forced" : (archive.promote ?? "Planned");
   const patch = { spec: { bootstrap: { restore: { archive: { promote: mode } } } } };
-  await kubectl.run("patch", RESOURCE, name, "--type=merge", `--patch=${JSON.stringify(patch)}`);
+  if (!hasStore)
+    await kubectl.run("patch", RESOURCE, name, "--type=merge", `--patch=${JSON.stringify(patch)}`);
   const deadlineMs = performance.now() + waitMs;
   for (let shown = ""; performance.now() < deadlineMs; await pause(POLL_MS)) {
     const live = Object(await unlessUnreachable(kubectl.get(RESOURCE, name)));

@@ -1,4 +1,4 @@
-/** The pods that plan a restore, and restore a backup into the first volume of a simulated world. */
+/** The pods that plan and run a restore into the first volume of a simulated world. */
 import { at, listOf } from "../../src/kube/client/decode-json.ts";
 import {
   INTENT_ANNOTATION,
