@@ -184,7 +184,7 @@ export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])
   "backup check": [[archive]],
   "backup changes": [[archive, "--from", point, "--prefix", key, "--limit", count]],
   "backup export": [[archive, "--to", point, "--file", file]],
-  "backup restore": [[archive, "--config", slot("name", configFile)]],
+  "backup restore": [[archive, "--dry-run", "--to", point]],
   "backup restore-prefix": [
     [
       "--endpoints=127.0.0.1:1",
@@ -198,7 +198,7 @@ export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])
       point,
     ],
   ],
-  "backup test": [[archive, "--recovery-key", file]],
+  "backup test": [[archive, "--recovery-key", slot("name", secretFile)]],
   "backup prune": [[archive, "--yes", "--timeline", slot("name", "a")]],
   "backup keygen": [[slot("name", join(directory, "config/recovery-key"))]],
   "snapshot inspect": [[file]],

@@ -196,6 +196,18 @@ async () => {
 await client.admin.cancelMove();
 },
 async () => {
+console.log((await client.admin.backupStatus()).periods);
+},
+async () => {
+await client.admin.startFullBackup();
+},
+async () => {
+await client.admin.demoteCluster();
+},
+async () => {
+await client.admin.promoteCluster();
+},
+async () => {
 await using lease = await client.lease({ ttlMs: 10_000 });
 if (lease.remainingMs() > 1000) console.log("safe for another second");
 },

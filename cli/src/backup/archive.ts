@@ -1,4 +1,5 @@
 /** The commands of `kv backup` that work on the archive alone, without a running cluster. */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { formatBytes } from "@kvcluster/client/health";
 import type {
@@ -117,6 +118,7 @@ export async function exportFile(
   flags: SourceFlags & { readonly file: string },
 ): Promise<void> {
   const { file } = flags;
+  if (existsSync(file)) throw new Error(`${file} exists already`);
   const call = ["export", archiveUrl(session, words)];
   type Result = { revision: number; bytes: number };
   const result = await runTool<Result>(session, call, { ...readerFlags(session, flags), file });

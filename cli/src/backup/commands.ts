@@ -5,8 +5,8 @@ import { actionOf, type Task } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
 
 const HELP = `
-[url] is file:///DIRECTORY or s3://BUCKET/PREFIX. A <point> is a revision, a time
-such as 2026-03-01T12:00:00Z, an age such as 15m, or "latest".
+[url] is file:///DIRECTORY or s3://BUCKET/PREFIX. A <point> is a revision, a
+time such as 2026-03-01T12:00:00Z, an age such as 15m, or "latest".
 
 Environment (the defaults are those of the cluster of make run):
   KV_ARCHIVE            the archive's URL

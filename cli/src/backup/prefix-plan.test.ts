@@ -84,7 +84,7 @@ test("the plan's file has no name, and returns the writes in bounded batches", a
   const writes = values.map((value, at) => ({ key: Buffer.of(at), value, modRevision: at }));
   for (const write of writes) await file.add(write);
   assert.deepEqual(readdirSync(directory), []);
-  const batches = await Array.fromAsync(file.batches());
+  const batches = await Readable.from(file.batches()).toArray();
   assert.deepEqual(
     batches.map(({ length }) => length),
     [128, 2, 1, 1],

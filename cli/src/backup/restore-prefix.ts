@@ -70,10 +70,27 @@ async function makePlan(
     prefix,
     into,
     mode: flags.mode,
-    dump: toolOutput(session, call, signal),
+    dump: withProgress(session, toolOutput(session, call, signal)),
     live: liveEntries(client, into, signal),
     onWrite: (write) => (flags.dryRun === true ? Promise.resolve() : file.add(write)),
   });
+}
+
+async function* withProgress(
+  session: Session,
+  lines: AsyncIterable<string>,
+): AsyncGenerator<string, void, void> {
+  const display = new StageProgress(session);
+  let done = 0;
+  try {
+    for await (const line of lines) {
+      await display.show({ stage: "comparing", unit: "keys", done, total: 0 });
+      done += 1;
+      yield line;
+    }
+  } finally {
+    await display.clear();
+  }
 }
 
 async function confirmAndApply(run: Run, plan: PrefixPlan): Promise<void> {

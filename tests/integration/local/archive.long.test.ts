@@ -1,6 +1,6 @@
 /** Continuous backups as a user meets them: through `make run` and `kv`. */
 import assert from "node:assert/strict";
-import { PassThrough } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
 import { liveEntries } from "../../../cli/src/backup/prefix-plan.ts";
@@ -65,7 +65,7 @@ async function confirmAfter(local: LocalRun, command: string, meanwhile: () => P
 }
 
 for (const shards of ["1", "3"]) {
-  test(`SHARDS=${shards}: an undo spares later writes, and a restore goes back exactly`, async () => {
+  test(`SHARDS=${shards}: an undo spares later writes, and a restore is exact`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const [before, revision] = [await contentsOf(client), await archived(client)];
     await client.deleteRange({ start: "a", end: "n" }, { atomic: false });
@@ -158,6 +158,6 @@ test("an undo reads each live key once, although the store is compacted meanwhil
   const entries = liveEntries(client, "", t.signal);
   await entries.next();
   await client.compact((await client.set("a/d", "new")).revision);
-  assert.equal((await Array.fromAsync(entries)).length, 1_199);
+  assert.equal((await Readable.from(entries).toArray()).length, 1_199);
   await local.interrupt();
 });

@@ -40,9 +40,10 @@ export async function outputOf(local: LocalRun, command: string): Promise<string
   return String(stdout);
 }
 
-export function contentsOf(client: KVStoreClient): Promise<string[]> {
-  return Array.fromAsync(
-    client.list(),
-    (entry) => `${Buffer.from(entry.key).toString("latin1")}=${entry.text()}`,
-  );
+export async function contentsOf(client: KVStoreClient): Promise<string[]> {
+  const rows: string[] = [];
+  for await (const entry of client.list()) {
+    rows.push(`${Buffer.from(entry.key).toString("latin1")}=${entry.text()}`);
+  }
+  return rows;
 }
