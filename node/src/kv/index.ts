@@ -128,7 +128,12 @@ export {
   writeEventKey,
   writeHistoryKey,
 } from "./engine-layout.ts";
-export { readReencryption, withValue, writeReencryption } from "./reencryption.ts";
+export {
+  nothingToReencrypt,
+  readReencryption,
+  withValue,
+  writeReencryption,
+} from "./reencryption.ts";
 export {
   acceptsWrites,
   firstShardState,

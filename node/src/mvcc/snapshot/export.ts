@@ -48,16 +48,21 @@ export interface ExportedRows {
   close(): void;
 }
 
-function iterateAll(engine: Engine, batchBytesMax: number): EngineIterator {
+function iterateAll(engine: Engine, batchBytesMax: number, sharesMemory = false): EngineIterator {
   return engine.iterate({
     start: Uint8Array.of(TAG_META),
     end: Uint8Array.of(TAG_END),
     batchBytesMax,
+    sharesMemory,
   });
 }
 
-export function allRows(engine: Engine, batchBytesMax: number): ExportedRows {
-  const rows = iterateAll(engine, batchBytesMax);
+export function allRows(
+  engine: Engine,
+  batchBytesMax: number,
+  sharesMemory: boolean = false,
+): ExportedRows {
+  const rows = iterateAll(engine, batchBytesMax, sharesMemory);
   return {
     next: () => {
       const batch = rows.next(ROWS_MAX);

@@ -1,89 +1,110 @@
 /** Reads the records of a state that no node is running on, and moves it to another key ring. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
-  type Command,
   currentRange,
   decodeRecord,
-  encodeCommand,
+  detach,
   type KeyRange,
-  type ReencryptedValue,
+  nothingToReencrypt,
   type SealingKey,
+  valueKey,
   withValue,
+  writeRecord,
 } from "../../kv/index.ts";
-import { toLogIndex } from "../../raft/index.ts";
 import type { KeyValue } from "../../replica/index.ts";
-import type { Engine } from "../engine.ts";
-import { NO_ORIGIN, StateMachine } from "../state-machine.ts";
+import type { Engine, EngineRow } from "../engine.ts";
+import { encodeSettings, SETTINGS_KEY } from "../meta.ts";
+import { StateMachine } from "../state-machine.ts";
 import { readValue } from "./restore.ts";
 
 const PAGE_MAX = { rows: 512, bytes: 1024 * 1024 };
+/** An iterator is expensive to open, but keeps overwritten rows on the disk. */
+const ITERATOR_BYTES_MAX = 32 * 1024 * 1024;
 const NO_KEY = new Uint8Array(0);
+/** More than any record takes whose value is in the same row. */
+const RECORD_BYTES_MAX = 4096;
+
+interface PageRow extends KeyValue {
+  readonly engineKey: Uint8Array;
+  readonly isDetached: boolean;
+}
 
 /**
- * Yields the current records of a range in key order, whichever shard owns them. No iterator stays
- * open between pages, so the caller may write to the engine.
+ * Yields the current records of a range in key order, whichever shard owns them. The caller may
+ * overwrite those that it has got.
  */
 export async function* recordPages(
   engine: Engine,
   { start, end }: KeyRange,
-): AsyncGenerator<readonly KeyValue[], void> {
-  for (let from = start; ; await nextTurn()) {
-    const iterator = engine.iterate(currentRange(from, end));
-    const rows = iterator.next(PAGE_MAX.rows);
-    iterator.close();
-    const page: KeyValue[] = [];
-    let bytes = 0;
-    for (const row of rows) {
-      const stored = decodeRecord(row.value);
-      const record = withValue(stored, stored.value ?? readValue(engine, row));
-      page.push({ key: row.key.subarray(1), record });
-      bytes += record.value.length;
-      if (bytes >= PAGE_MAX.bytes) break;
+): AsyncGenerator<readonly PageRow[], void> {
+  let page: PageRow[] = [];
+  let [pageBytes, iteratorBytes] = [0, 0];
+  const open = (from: Uint8Array) =>
+    engine.iterate({ ...currentRange(from, end), sharesMemory: true });
+  let iterator = open(start);
+  try {
+    for (
+      let rows = iterator.next(PAGE_MAX.rows);
+      rows.length > 0;
+      rows = iterator.next(PAGE_MAX.rows)
+    ) {
+      for (const row of rows) {
+        const read = readRow(engine, row);
+        page.push(read);
+        pageBytes += read.record.value.length;
+        if (pageBytes < PAGE_MAX.bytes && row !== rows.at(-1)) continue;
+        yield page;
+        // Native buffers are freed only between turns of the event loop.
+        await nextTurn();
+        [page, pageBytes, iteratorBytes] = [[], 0, iteratorBytes + pageBytes];
+        if (iteratorBytes < ITERATOR_BYTES_MAX) continue;
+        iterator.close();
+        [iterator, iteratorBytes] = [open(Buffer.concat([read.key, Uint8Array.of(0)])), 0];
+        break;
+      }
     }
-    const last = page.at(-1);
-    if (last === undefined) return;
-    yield page;
-    from = Buffer.concat([last.key, Uint8Array.of(0)]);
+  } finally {
+    iterator.close();
   }
 }
 
+function readRow(engine: Engine, row: EngineRow): PageRow {
+  const stored = decodeRecord(row.value);
+  const record = withValue(stored, stored.value ?? readValue(engine, row));
+  return {
+    key: row.key.subarray(1),
+    record,
+    engineKey: row.key,
+    isDetached: stored.value === null,
+  };
+}
+
 /**
- * Encrypts all current values with another key, by the commands of a key rotation. The history
- * keeps its old values, so `forceNewCluster` must follow.
+ * Encrypts all current values with another key, outside the log. The history keeps its old
+ * values, so `forceNewCluster` must follow.
  */
 export async function rekey(
   engine: Engine,
   sealingKey: SealingKey,
   reseal: (key: Uint8Array, sealed: Uint8Array) => Uint8Array,
 ): Promise<void> {
-  const state = StateMachine.open(engine);
-  const apply = (command: Command): number => {
-    const { appliedIndex, appliedTerm: term } = state.summary;
-    const index = toLogIndex(appliedIndex + 1);
-    const data = encodeCommand({ origin: 0, sequence: 0, timestampMs: 0 }, command);
-    state.apply([{ type: "command", index, term, data }], NO_ORIGIN);
-    return index;
+  const { appliedIndex: index, revision, settings } = StateMachine.open(engine).summary;
+  const bytes = new Uint8Array(RECORD_BYTES_MAX);
+  const scratch = { bytes, view: new DataView(bytes.buffer) };
+  const batch = engine.createBatch();
+  for await (const page of recordPages(engine, { start: NO_KEY, end: NO_KEY })) {
+    for (const { key, record: old, engineKey, isDetached } of page) {
+      const record = withValue(old, reseal(key, old.value));
+      if (isDetached) batch.put(valueKey(key, record.modRevision), record.value);
+      const end = writeRecord(scratch, 0, isDetached ? detach(record) : record);
+      batch.put(engineKey, bytes.subarray(0, end));
+    }
+    engine.write(batch, { sync: false });
+  }
+  const reencryption = {
+    ...nothingToReencrypt({ index, revision, settings, timestampMs: 0 }),
+    revision,
   };
-  const { configurationIndex } = state;
-  const { featureVersion } = state.summary.settings;
-  // Dropping the key first discards the progress of a rotation to the same key.
-  for (const key of [null, sealingKey])
-    apply({
-      type: "changeSettings",
-      configurationIndex,
-      settings: { featureVersion, sealingKey: key },
-    });
-  const startedAt = apply({ type: "beginReencryption" });
-  const step = (values: readonly ReencryptedValue[], next: Uint8Array | null): number =>
-    apply({ type: "reencrypt", startedAt, from: NO_KEY, next, keys: values.length, values });
-  for await (const page of recordPages(engine, { start: NO_KEY, end: NO_KEY }))
-    step(
-      page.map(({ key, record: { modRevision, value } }) => ({
-        key,
-        modRevision,
-        value: reseal(key, value),
-      })),
-      NO_KEY,
-    );
-  step([], null);
+  batch.put(SETTINGS_KEY, encodeSettings({ ...settings, sealingKey, reencryption }));
+  engine.write(batch, { sync: false });
 }
