@@ -343,8 +343,7 @@ spec:
                                   maxLength: 64
                                 pathStyle:
                                   type: boolean
-                                  description: Put the bucket into the path, as most self-hosted servers require.
-                                  default: false
+                                  description: "Put the bucket into the path. Default: true with an `endpoint`."
                                 credentialsSecret:
                                   type: string
                                   description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally
@@ -481,8 +480,7 @@ spec:
                           maxLength: 64
                         pathStyle:
                           type: boolean
-                          description: Put the bucket into the path, as most self-hosted servers require.
-                          default: false
+                          description: "Put the bucket into the path. Default: true with an `endpoint`."
                         credentialsSecret:
                           type: string
                           description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart feba36420fbe330e54f10a4426bb5d0b
+# chart 32b3f6b4647645e93e79e31d3baea505
 ---
 apiVersion: v1
 kind: Namespace
@@ -582,8 +582,7 @@ spec:
                                   maxLength: 64
                                 pathStyle:
                                   type: boolean
-                                  description: Put the bucket into the path, as most self-hosted servers require.
-                                  default: false
+                                  description: "Put the bucket into the path. Default: true with an `endpoint`."
                                 credentialsSecret:
                                   type: string
                                   description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally `AWS_SESSION_TOKEN`. Left out: the pod's identity, such as IRSA."
@@ -711,8 +710,7 @@ spec:
                           maxLength: 64
                         pathStyle:
                           type: boolean
-                          description: Put the bucket into the path, as most self-hosted servers require.
-                          default: false
+                          description: "Put the bucket into the path. Default: true with an `endpoint`."
                         credentialsSecret:
                           type: string
                           description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally `AWS_SESSION_TOKEN`. Left out: the pod's identity, such as IRSA."

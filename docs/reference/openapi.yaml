@@ -71,9 +71,10 @@ components:
         `CHANGE_REJECTED` 409, `INTERNAL` 500, `VALUE_UNREADABLE` 500, `NO_LEADER` 503,
         `SHARD_UNAVAILABLE` 503, `OVERLOADED` 503, `SHUTTING_DOWN` 503, `NOT_BOOTSTRAPPED` 503,
         `STARTING` 503, `REMOVED` 503, `CORRUPT` 503, `NEWER_VERSION` 503, `IMPORT_IN_PROGRESS` 503,
-        `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409, `IMPORT_CONFLICT` 409, `IMPORT_INVALID`
-        422, `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING` 503, `STALENESS_EXCEEDED` 503,
-        `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE` 503, `NODE_LOST` 502"
+        `DEMOTED` 409, `BACKUP_DISABLED` 409, `SHARDING_INVALID` 400, `SHARDING_CONFLICT` 409,
+        `IMPORT_CONFLICT` 409, `IMPORT_INVALID` 422, `UPGRADE_PENDING` 503, `SEALING_KEY_MISSING`
+        503, `STALENESS_EXCEEDED` 503, `DEADLINE_EXCEEDED` 504, `OUTCOME_UNKNOWN` 504, `NO_NODE`
+        503, `NODE_LOST` 502"
     PutResponse:
       type: object
       required:
@@ -2303,6 +2304,8 @@ components:
                     const: AUDIT_LOG_BLOCKED
                   - type: string
                     const: IMPORT_IN_PROGRESS
+                  - type: string
+                    const: DEMOTED
                   - type: string
                     const: WRITES_FAILING
               message:
@@ -6488,6 +6491,970 @@ paths:
                                 keyBase64:
                                   type: string
                             - type: "null"
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/backup:
+    get:
+      operationId: getV1Backup
+      summary: Get the restorable periods, and the state of archiving
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - timeline
+                  - periods
+                  - shards
+                properties:
+                  timeline:
+                    type: string
+                  periods:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - from
+                        - to
+                      properties:
+                        from:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                        to:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - clusterId
+                        - isEnabled
+                        - isListed
+                        - demotedAt
+                        - revision
+                        - archivedRevision
+                        - lagMs
+                        - logShare
+                        - isRestorable
+                        - periods
+                        - fullBackups
+                        - nextFullMs
+                        - runningFull
+                        - lastTest
+                        - keysNeeded
+                        - hasKeyRecovery
+                        - problems
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        clusterId:
+                          type: string
+                        isEnabled:
+                          type: boolean
+                        isListed:
+                          type: boolean
+                        demotedAt:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        archivedRevision:
+                          type: integer
+                          minimum: 0
+                        lagMs:
+                          type: integer
+                          minimum: 0
+                        logShare:
+                          type: number
+                        isRestorable:
+                          type: boolean
+                        periods:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - from
+                              - to
+                            properties:
+                              from:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                              to:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                        fullBackups:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - revision
+                              - timeMs
+                              - bytes
+                            properties:
+                              revision:
+                                type: integer
+                                minimum: 0
+                              timeMs:
+                                type: integer
+                                minimum: 0
+                              bytes:
+                                type: integer
+                                minimum: 0
+                        nextFullMs:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        runningFull:
+                          anyOf:
+                            - type: object
+                              required:
+                                - bytes
+                                - totalBytes
+                              properties:
+                                bytes:
+                                  type: integer
+                                  minimum: 0
+                                totalBytes:
+                                  type: integer
+                                  minimum: 0
+                            - type: "null"
+                        lastTest:
+                          anyOf:
+                            - type: object
+                              required:
+                                - timeMs
+                                - durationMs
+                                - error
+                              properties:
+                                timeMs:
+                                  type: integer
+                                  minimum: 0
+                                durationMs:
+                                  type: integer
+                                  minimum: 0
+                                error:
+                                  type: string
+                            - type: "null"
+                        keysNeeded:
+                          type: array
+                          items:
+                            type: string
+                        hasKeyRecovery:
+                          type: boolean
+                        problems:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - task
+                              - code
+                              - message
+                            properties:
+                              task:
+                                enum:
+                                  - log
+                                  - full
+                                  - list
+                                  - delete
+                              code:
+                                type: string
+                              message:
+                                type: string
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/backup/full:
+    post:
+      operationId: postV1BackupFull
+      summary: Start a full backup to the archive
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - timeline
+                  - periods
+                  - shards
+                properties:
+                  timeline:
+                    type: string
+                  periods:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - from
+                        - to
+                      properties:
+                        from:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                        to:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - clusterId
+                        - isEnabled
+                        - isListed
+                        - demotedAt
+                        - revision
+                        - archivedRevision
+                        - lagMs
+                        - logShare
+                        - isRestorable
+                        - periods
+                        - fullBackups
+                        - nextFullMs
+                        - runningFull
+                        - lastTest
+                        - keysNeeded
+                        - hasKeyRecovery
+                        - problems
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        clusterId:
+                          type: string
+                        isEnabled:
+                          type: boolean
+                        isListed:
+                          type: boolean
+                        demotedAt:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        archivedRevision:
+                          type: integer
+                          minimum: 0
+                        lagMs:
+                          type: integer
+                          minimum: 0
+                        logShare:
+                          type: number
+                        isRestorable:
+                          type: boolean
+                        periods:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - from
+                              - to
+                            properties:
+                              from:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                              to:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                        fullBackups:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - revision
+                              - timeMs
+                              - bytes
+                            properties:
+                              revision:
+                                type: integer
+                                minimum: 0
+                              timeMs:
+                                type: integer
+                                minimum: 0
+                              bytes:
+                                type: integer
+                                minimum: 0
+                        nextFullMs:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        runningFull:
+                          anyOf:
+                            - type: object
+                              required:
+                                - bytes
+                                - totalBytes
+                              properties:
+                                bytes:
+                                  type: integer
+                                  minimum: 0
+                                totalBytes:
+                                  type: integer
+                                  minimum: 0
+                            - type: "null"
+                        lastTest:
+                          anyOf:
+                            - type: object
+                              required:
+                                - timeMs
+                                - durationMs
+                                - error
+                              properties:
+                                timeMs:
+                                  type: integer
+                                  minimum: 0
+                                durationMs:
+                                  type: integer
+                                  minimum: 0
+                                error:
+                                  type: string
+                            - type: "null"
+                        keysNeeded:
+                          type: array
+                          items:
+                            type: string
+                        hasKeyRecovery:
+                          type: boolean
+                        problems:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - task
+                              - code
+                              - message
+                            properties:
+                              task:
+                                enum:
+                                  - log
+                                  - full
+                                  - list
+                                  - delete
+                              code:
+                                type: string
+                              message:
+                                type: string
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/backup/demote:
+    post:
+      operationId: postV1BackupDemote
+      summary: Make the store read-only, so that a standby can take over without loss
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - timeline
+                  - periods
+                  - shards
+                properties:
+                  timeline:
+                    type: string
+                  periods:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - from
+                        - to
+                      properties:
+                        from:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                        to:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - clusterId
+                        - isEnabled
+                        - isListed
+                        - demotedAt
+                        - revision
+                        - archivedRevision
+                        - lagMs
+                        - logShare
+                        - isRestorable
+                        - periods
+                        - fullBackups
+                        - nextFullMs
+                        - runningFull
+                        - lastTest
+                        - keysNeeded
+                        - hasKeyRecovery
+                        - problems
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        clusterId:
+                          type: string
+                        isEnabled:
+                          type: boolean
+                        isListed:
+                          type: boolean
+                        demotedAt:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        archivedRevision:
+                          type: integer
+                          minimum: 0
+                        lagMs:
+                          type: integer
+                          minimum: 0
+                        logShare:
+                          type: number
+                        isRestorable:
+                          type: boolean
+                        periods:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - from
+                              - to
+                            properties:
+                              from:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                              to:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                        fullBackups:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - revision
+                              - timeMs
+                              - bytes
+                            properties:
+                              revision:
+                                type: integer
+                                minimum: 0
+                              timeMs:
+                                type: integer
+                                minimum: 0
+                              bytes:
+                                type: integer
+                                minimum: 0
+                        nextFullMs:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        runningFull:
+                          anyOf:
+                            - type: object
+                              required:
+                                - bytes
+                                - totalBytes
+                              properties:
+                                bytes:
+                                  type: integer
+                                  minimum: 0
+                                totalBytes:
+                                  type: integer
+                                  minimum: 0
+                            - type: "null"
+                        lastTest:
+                          anyOf:
+                            - type: object
+                              required:
+                                - timeMs
+                                - durationMs
+                                - error
+                              properties:
+                                timeMs:
+                                  type: integer
+                                  minimum: 0
+                                durationMs:
+                                  type: integer
+                                  minimum: 0
+                                error:
+                                  type: string
+                            - type: "null"
+                        keysNeeded:
+                          type: array
+                          items:
+                            type: string
+                        hasKeyRecovery:
+                          type: boolean
+                        problems:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - task
+                              - code
+                              - message
+                            properties:
+                              task:
+                                enum:
+                                  - log
+                                  - full
+                                  - list
+                                  - delete
+                              code:
+                                type: string
+                              message:
+                                type: string
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/backup/promote:
+    post:
+      operationId: postV1BackupPromote
+      summary: Make a demoted store accept writes again
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - timeline
+                  - periods
+                  - shards
+                properties:
+                  timeline:
+                    type: string
+                  periods:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - from
+                        - to
+                      properties:
+                        from:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                        to:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - clusterId
+                        - isEnabled
+                        - isListed
+                        - demotedAt
+                        - revision
+                        - archivedRevision
+                        - lagMs
+                        - logShare
+                        - isRestorable
+                        - periods
+                        - fullBackups
+                        - nextFullMs
+                        - runningFull
+                        - lastTest
+                        - keysNeeded
+                        - hasKeyRecovery
+                        - problems
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        clusterId:
+                          type: string
+                        isEnabled:
+                          type: boolean
+                        isListed:
+                          type: boolean
+                        demotedAt:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        revision:
+                          type: integer
+                          minimum: 0
+                        archivedRevision:
+                          type: integer
+                          minimum: 0
+                        lagMs:
+                          type: integer
+                          minimum: 0
+                        logShare:
+                          type: number
+                        isRestorable:
+                          type: boolean
+                        periods:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - from
+                              - to
+                            properties:
+                              from:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                              to:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                        fullBackups:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - revision
+                              - timeMs
+                              - bytes
+                            properties:
+                              revision:
+                                type: integer
+                                minimum: 0
+                              timeMs:
+                                type: integer
+                                minimum: 0
+                              bytes:
+                                type: integer
+                                minimum: 0
+                        nextFullMs:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        runningFull:
+                          anyOf:
+                            - type: object
+                              required:
+                                - bytes
+                                - totalBytes
+                              properties:
+                                bytes:
+                                  type: integer
+                                  minimum: 0
+                                totalBytes:
+                                  type: integer
+                                  minimum: 0
+                            - type: "null"
+                        lastTest:
+                          anyOf:
+                            - type: object
+                              required:
+                                - timeMs
+                                - durationMs
+                                - error
+                              properties:
+                                timeMs:
+                                  type: integer
+                                  minimum: 0
+                                durationMs:
+                                  type: integer
+                                  minimum: 0
+                                error:
+                                  type: string
+                            - type: "null"
+                        keysNeeded:
+                          type: array
+                          items:
+                            type: string
+                        hasKeyRecovery:
+                          type: boolean
+                        problems:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - task
+                              - code
+                              - message
+                            properties:
+                              task:
+                                enum:
+                                  - log
+                                  - full
+                                  - list
+                                  - delete
+                              code:
+                                type: string
+                              message:
+                                type: string
         default:
           description: A problem document (RFC 9457)
           content:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart e36338e04973b6da3b6f28e68e5f9db6
+# chart 32b3f6b4647645e93e79e31d3baea505
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -316,8 +316,7 @@ spec:
                                   maxLength: 64
                                 pathStyle:
                                   type: boolean
-                                  description: Put the bucket into the path, as most self-hosted servers require.
-                                  default: false
+                                  description: "Put the bucket into the path. Default: true with an `endpoint`."
                                 credentialsSecret:
                                   type: string
                                   description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally `AWS_SESSION_TOKEN`. Left out: the pod's identity, such as IRSA."
@@ -445,8 +444,7 @@ spec:
                           maxLength: 64
                         pathStyle:
                           type: boolean
-                          description: Put the bucket into the path, as most self-hosted servers require.
-                          default: false
+                          description: "Put the bucket into the path. Default: true with an `endpoint`."
                         credentialsSecret:
                           type: string
                           description: "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally `AWS_SESSION_TOKEN`. Left out: the pod's identity, such as IRSA."

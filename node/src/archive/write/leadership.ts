@@ -78,6 +78,11 @@ export class Leadership {
     this.#hasEnded = true;
   }
 
+  /** Whether a standby has taken over, as of the last listing. */
+  isFenced(): boolean {
+    return this.inventory.catalog?.markers.some(({ type }) => type === "promoted") ?? false;
+  }
+
   requestFull(): void {
     this.#full.requests += 1;
   }
@@ -141,8 +146,9 @@ export class Leadership {
       runningFull: requests > 0 || this.#tasks.full.isRunning ? { bytes, totalBytes } : null,
       lastTest: lastTestOf(catalog?.markers ?? []),
       problems: (["log", "full", "list", "delete"] as const).flatMap((task) => {
-        const { problem } = this.#tasks[task];
-        return problem === null ? [] : [{ task, ...problem }];
+        const { scheduleProblem } = this.#setup.destination;
+        const problem = this.#tasks[task].problem ?? (task === "full" ? scheduleProblem : null);
+        return problem ? [{ task, ...problem }] : [];
       }),
     };
   }

@@ -21,6 +21,8 @@ export interface Destination extends Archive {
   recoverableKeys(): readonly RecoverableKey[];
   /** The first scheduled time of a full backup after `timeMs`, or null if there is none. */
   nextFullMs(timeMs: number): number | null;
+  /** Set if `nextFullMs` doesn't follow the configured schedule. */
+  readonly scheduleProblem?: { readonly code: string; readonly message: string };
 }
 
 export interface ArchiverSetup {

@@ -13,6 +13,8 @@ import { type Encryption, type KeyRing, KmsPlugin, wrapKey } from "../../crypto/
 import { openStore } from "../stores/open-store.ts";
 import { fingerprintOf, hasKey, keyMissing, openObject, sealObject } from "./object-cipher.ts";
 
+const DAY_MS = 86_400_000;
+
 export interface RequestCount {
   readonly call: keyof ObjectStore;
   readonly outcome: "ok" | "error";
@@ -49,14 +51,25 @@ function checked<T>(setting: string, parse: () => T): T {
   }
 }
 
-function parseSettings({ url, fullSchedule, timeZone, recoveryKeys }: Config["backup"]) {
+function parseSettings({ url, recoveryKeys }: Config["backup"]) {
   const encrypter = new Encrypter();
   for (const recipient of recoveryKeys)
     checked("recoveryKeys", () => encrypter.addRecipient(recipient));
-  const nextFullMs = checked("fullSchedule or timeZone", () =>
-    parseSchedule(fullSchedule, timeZone),
-  );
-  return { encrypter, nextFullMs, store: checked("url", () => openStore(url)) };
+  return { encrypter, store: checked("url", () => openStore(url)) };
+}
+
+/** A typo in the schedule must not stop the backups. */
+function readSchedule({
+  fullSchedule,
+  timeZone,
+}: Config["backup"]): Pick<Destination, "nextFullMs" | "scheduleProblem"> {
+  try {
+    return { nextFullMs: parseSchedule(fullSchedule, timeZone) };
+  } catch (error) {
+    const message = `backup.fullSchedule or timeZone is invalid, so it's daily: ${error}`;
+    const scheduleProblem = { code: "BACKUP_SETTING_INVALID", message };
+    return { nextFullMs: (timeMs) => timeMs + DAY_MS, scheduleProblem };
+  }
 }
 
 /** A wrong backup setting must not stop the store. It fails each request, and so gets reported. */
@@ -68,7 +81,7 @@ export function openDestination(config: Config, encryption: Encryption): Counted
   };
   return {
     ...countRequests(() => settings().store),
-    nextFullMs: (timeMs) => parsed?.nextFullMs(timeMs) ?? null,
+    ...readSchedule(config.backup),
     recoverableKeys: () =>
       recoverableKeys(config, encryption.ring, (text) => settings().encrypter.encrypt(text)),
     cipher: {

@@ -35,7 +35,11 @@ const s3 = Type.Object(
       }),
     ),
     region: Type.Optional(text("Region of the bucket.", { max: 64 })),
-    pathStyle: flag("Put the bucket into the path, as most self-hosted servers require.", false),
+    pathStyle: Type.Optional(
+      Type.Boolean({
+        description: "Put the bucket into the path. Default: true with an `endpoint`.",
+      }),
+    ),
     credentialsSecret: Type.Optional(
       objectName(
         "Secret with `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and optionally " +

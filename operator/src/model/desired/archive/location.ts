@@ -13,7 +13,7 @@ export function archiveUrl({ s3, persistentVolumeClaim }: ArchiveLocation): stri
   const query = Object.entries({
     endpoint: s3.endpoint,
     region: s3.region,
-    pathStyle: s3.pathStyle,
+    pathStyle: s3.pathStyle?.toString(),
     credentialsDirectory: s3.credentialsSecret && paths.archive,
     caFile: s3.caConfigMap && `${paths.archive}/ca.crt`,
   }).flatMap(([name, value]) => (value ? `${name}=${encodeURIComponent(value)}` : []));
