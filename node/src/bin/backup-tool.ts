@@ -113,9 +113,8 @@ function parseTarget(given: string): RestoreTarget {
   // Date.parse accepts February 30.
   if (day !== undefined && timeMs >= 0 && new Date(day).toISOString().startsWith(day))
     return { type: "time", timeMs };
-  throw new UsageError(
-    `${JSON.stringify(given)} isn't "latest", a revision, or a time with an offset such as ${new Date().toISOString()}`,
-  );
+  const time = `a time with an offset such as ${new Date().toISOString()}`;
+  throw new UsageError(`${JSON.stringify(given)} isn't "latest", a revision, or ${time}`);
 }
 
 function progressReporter(isJson: boolean): (progress: BackupProgress) => void {

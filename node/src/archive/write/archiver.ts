@@ -111,7 +111,7 @@ export class Archiver {
   /** Every action can be repeated. @throws ReplicaError NO_LEADER unless this node leads */
   async execute(action: BackupAction, deadlineMs: number): Promise<ShardReport> {
     const { replica } = this.#setup;
-    if (action === "demote" || action === "promote")
+    if (action === "demote" || (action === "promote" && !this.#leadership?.isFenced()))
       await replica.propose({ type: "archive", step: { type: action } }, deadlineMs);
     else await replica.readBarrier(deadlineMs);
     this.#tick();

@@ -7,14 +7,20 @@ import { hasKey, keyMissing, openObject, sealObject } from "./object-cipher.ts";
 /** With the longest IDs. */
 const [id, keyId] = ["r".repeat(64), "k".repeat(64)];
 function ringOf(byte: number) {
-  const keys = { [keyId]: Buffer.from(Array.from({ length: 32 }, (_, at) => at + byte)).toString("base64") };
+  const keys = {
+    [keyId]: Buffer.from(Array.from({ length: 32 }, (_, at) => at + byte)).toString("base64"),
+  };
   return parseKeyRing(JSON.stringify({ version: 1, id, active: keyId, keys }), "ring");
 }
 const sealed = sealObject({ ring: ringOf(1), keyId }, "a/b", Uint8Array.of(1, 2, 3));
 const right = ringOf(1);
 
 function open(bytes: Uint8Array, path = "a/b", ring = right): Promise<Uint8Array> {
-  return openObject(async (key) => (hasKey(ring, key) ? ring : Promise.reject(keyMissing(key, ""))), path, bytes);
+  return openObject(
+    async (key) => (hasKey(ring, key) ? ring : Promise.reject(keyMissing(key, ""))),
+    path,
+    bytes,
+  );
 }
 
 test("each flipped bit, each other length and another path are reported as damage", async () => {

@@ -68,7 +68,7 @@ function ignoreDamage(error: unknown): void {
   if (!(error instanceof ArchiveError && error.code === "ARCHIVE_DAMAGED")) throw error;
 }
 
-/** A planned promotion waits until the archive has the primary's demotion, however long it takes. */
+/** A planned promotion waits until the primary's demotion is archived, however long it takes. */
 export async function planPromotion(
   reader: Reader,
   mode: "planned" | "forced",

@@ -7,7 +7,8 @@ import { withRetries } from "./retrying-store.ts";
 test("reads are retried after a first success, for a limited time, unless denied", async () => {
   const codes: string[] = [];
   const failing = Object.assign(new MemoryStore(), {
-    get: async () => (codes.length === 0 ? null : Promise.reject(new ArchiveError(codes.shift() ?? "", ""))),
+    get: async () =>
+      codes.length === 0 ? null : Promise.reject(new ArchiveError(codes.shift() ?? "", "")),
   });
   const policy = { signal: new AbortController().signal, onOutage: () => undefined };
   const store = withRetries(failing, { ...policy, outageMsMax: 60_000 });

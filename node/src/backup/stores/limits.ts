@@ -16,7 +16,8 @@ export interface StoreLimits {
 export const STORE_LIMITS: StoreLimits = {
   idleMsMax: 10_000,
   requestMsMax: 300_000,
-  objectBytesMax: 64 * 2 ** 20,
+  // A segment can't split an entry, and `limits.bodyBytesMax` allows 256 MiB.
+  objectBytesMax: 320 * 2 ** 20,
   namesMax: 2_000_000,
   reservedBytes: 2 ** 30,
 };

@@ -44,7 +44,7 @@ export class ContinuousBackup {
 
   /**
    * Executes an action on all shards. After an error, some may have executed it: repeat it.
-   * @throws ApiError FORBIDDEN, BACKUP_DISABLED; ReplicaError NO_LEADER, SHARD_UNAVAILABLE
+   * @throws ApiError FORBIDDEN, BACKUP_DISABLED, DEMOTED; ReplicaError NO_LEADER, SHARD_UNAVAILABLE
    */
   async execute(caller: Caller, action: BackupAction): Promise<BackupStatus> {
     this.#gate.replicaForAdmin(caller);
@@ -53,6 +53,10 @@ export class ContinuousBackup {
       if (home === undefined)
         throw new ApiError("NOT_BOOTSTRAPPED", "this shard isn't part of a store");
       const status = combineReports(home, others);
+      if (action === "promote" && status.shards.some(({ demotedAt }) => demotedAt !== null)) {
+        const advice = "if it's gone, delete the archive's markers/promoted-* and wait a minute";
+        throw new ApiError("DEMOTED", `a standby has taken over: ${advice}`);
+      }
       if (action !== "full" || status.shards.every(({ isEnabled }) => isEnabled)) return status;
       throw new ApiError("BACKUP_DISABLED", "a leader doesn't have the setting backup.url");
     };
