@@ -48,7 +48,7 @@ export function rangeAt(ranges: readonly LogRange[], index: number): LogRange | 
 }
 
 export function chainsOf({ ranges, fulls }: Coverage): readonly Chain[] {
-  const chains = new Map<number, Chain & { readonly fulls: FullBackup[] }>();
+  const chains = new Map<number, Omit<Chain, "fulls"> & { readonly fulls: FullBackup[] }>();
   for (const full of fulls) {
     const range = rangeAt(ranges, full.index) ?? {
       ...full,
@@ -56,16 +56,13 @@ export function chainsOf({ ranges, fulls }: Coverage): readonly Chain[] {
       last: full.index,
     };
     const { first, last } = range;
-    const chain = chains.get(last) ?? {
-      from: pointOf(full),
-      fulls: [] as FullBackup[],
-      base: first - 1,
-      last,
-    };
-    chain.fulls.push(full);
+    const chain = chains.get(last);
+    const own = chain?.fulls ?? [];
+    own.push(full);
     // After a clock has jumped back, a later backup has an earlier time.
-    const from = combine(Math.min, chain.from, full);
-    chains.set(last, { ...chain, from, to: combine(Math.max, full, range) });
+    const from = combine(Math.min, chain?.from ?? full, full);
+    const to = combine(Math.max, full, range);
+    chains.set(last, { from, to, fulls: own, base: first - 1, last });
   }
   return [...chains.values()];
 }

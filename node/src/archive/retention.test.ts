@@ -21,15 +21,16 @@ async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) 
   if (plan === null) return null;
   await expire(store, catalog, { ...plan, timeMs });
   const periods = periodsOf(await archive.catalog());
-  const paths = await Array.fromAsync(obsoletePaths(store, catalog, plan));
-  for (const path of paths) {
+  let deleted = 0;
+  for await (const path of obsoletePaths(store, catalog, plan)) {
+    deleted += 1;
     await store.delete(path);
     assert.deepEqual(periodsOf(await archive.catalog()), periods, `${path} was advertised`);
   }
-  return [periods.map(({ from, to }) => `${from.revision}-${to.revision}`).join(), paths.length];
+  return [periods.map(({ from, to }) => `${from.revision}-${to.revision}`).join(), deleted];
 }
 
-test("the newest backup before the period stays, and older ones outlast the grace period", async () => {
+test("the newest backup before the period stays, and older ones expire first", async () => {
   const archive = fourBackups();
   assert.deepEqual(await pass(archive, 400), ["20-44", 0]);
   assert.deepEqual(await pass(archive, 419), ["20-44", 0]);
@@ -59,7 +60,7 @@ test("what the last test has restored stays, and the segments after it expire", 
   assert.deepEqual(await pass(archive, 9040), ["10-16,40-44", 0]);
 });
 
-test("parts without a manifest are deleted after the grace period, but foreign ones never", async () => {
+test("parts without a manifest are deleted after the grace period, unless foreign", async () => {
   const archive = fourBackups().add("a/parts/100.x/0").add("a/parts/mine/0");
   assert.deepEqual(await pass(archive, 119), ["10-44", 0]);
   assert.deepEqual(await pass(archive, 120), ["10-44", 1]);

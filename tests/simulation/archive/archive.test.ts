@@ -21,7 +21,7 @@ const REACHED = [
   "gaps in the archive",
   "layouts from samples",
   "reported points checked",
-  "restores after a key's release",
+  "committed reencrypt",
   "restores inside a move, by revision",
   "restores inside a move, by time",
   "snapshots installed",

@@ -247,6 +247,7 @@ export class Archiving {
       if ("code" in fields && String(fields.code).startsWith("ARCHIVE_"))
         failed(new Error(JSON.stringify(fields)));
       if (!what.includes("has a gap")) return;
+      this.#gaps.push({ shard, first, last: replica.status().state.appliedIndex });
       if (first > member.lostIndex)
         failed(
           new Violation(

@@ -22,6 +22,8 @@ export class Auditor {
   readonly #world: Surroundings;
   readonly #setup: AuditorSetup;
   readonly #restores: Restores;
+  /** The times of releases, by their revision. */
+  readonly #releases = new Map<number, number>();
   /** It keeps its listings and its states for the whole run. */
   readonly #standby: { readonly timelines: Timelines; readonly states: Map<string, ArchivedState> };
   /** A restore that has listed the archive, and downloads at the next check. */
@@ -134,9 +136,21 @@ export class Auditor {
       : null;
   }
 
-  /** Often one of the ends. */
+  /** Often one of the ends, or close to the commit of a move. */
   #pick({ from, to }: RestorablePeriod): RestoreTarget {
     const { random } = this.#world;
+    const { includes } = this.#world.system.archive;
+    for (const { log } of this.#setup.truth.shards) {
+      const { until, atMs = 0 } = log.model.settings.sharding?.decided ?? {};
+      if (until) this.#releases.set(until, atMs);
+    }
+    const near = [...this.#releases]
+      .flatMap(([revision, timeMs]): RestoreTarget[] => [
+        { type: "revision", revision: revision + random.pick([-1, 0, 0, 16]) },
+        { type: "time", timeMs: timeMs + random.integer(-2, 3) },
+      ])
+      .filter((one) => includes({ from, to }, one));
+    if (near.length > 0 && random.chance(0.5)) return random.pick(near);
     const within = (min: number, max: number): number =>
       random.chance(0.4) ? random.pick([min, max]) : random.integer(min, max);
     return from.timeMs <= to.timeMs && random.chance(0.5)
@@ -162,7 +176,7 @@ export class Auditor {
         isExpired || store.periods.some((one) => includes(one, target)),
         PROPERTIES.restorable,
         () => {
-          return `the leaders report ${JSON.stringify([target, period])}, but a reader lists ${JSON.stringify(store.periods)}`;
+          return JSON.stringify({ target, reported: period, listed: store.periods });
         },
       );
       this.#world.coverage.count("reported points checked");

@@ -1,4 +1,4 @@
-/** Key rotation without encryption: a sealed value or object is its key's ID and the plain bytes. */
+/** Key rotation without encryption: a sealed value or object is its key's ID and its bytes. */
 import type { SealingKey } from "../../../node/src/kv/index.ts";
 import type { SealingKeys } from "../../../node/src/replica/index.ts";
 

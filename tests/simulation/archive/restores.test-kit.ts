@@ -135,7 +135,7 @@ export class Restores {
     const owners: string[] = [];
     for (const shard of layout) {
       const built = await build(shard.catalog);
-      const { settings, revision } = built.machine.summary;
+      const { settings } = built.machine.summary;
       system.archive.checkLayout(shard, settings.sharding);
       if (settings.sharding?.incoming) coverage.count(`restores inside a move, by ${target.type}`);
       this.#checkPosition(built, target);
@@ -148,16 +148,7 @@ export class Restores {
           continue;
         }
         owners.push(key);
-        // A source that has released a range has it as of the release.
-        const released = shard.state && !settings.sharding?.owned.some((one) => hasKey(one, key));
-        const until = released
-          ? settings.sharding?.past.findLast((one) => hasKey(one, key))?.until
-          : revision;
-        this.#checkRecord(
-          key,
-          record,
-          target.type === "revision" ? target.revision : (until ?? -1),
-        );
+        this.#checkRecord({ key, record }, built, target);
         if (record !== undefined) restored.set(key, record);
       }
     }
@@ -189,15 +180,26 @@ export class Restores {
     return `${this.#truth.keys().map(ownerOf).join("")} of ${layout.length}`;
   }
 
-  #checkRecord(key: string, record: KvRecord | undefined, revision: number): void {
+  #checkRecord(
+    { key, record }: { readonly key: string; readonly record: KvRecord | undefined },
+    { machine: { summary } }: ArchivedState["built"],
+    target: RestoreTarget,
+  ): void {
+    const { owned, past } = summary.settings.sharding ?? {};
+    const isOwned = target.type === "revision" || owned?.some((one) => hasKey(one, key));
+    // A source keeps a released range as of the release, except for keys whose lease has ended.
+    const release = isOwned ? undefined : past?.findLast((one) => hasKey(one, key));
+    const revision =
+      target.type === "revision" ? target.revision : (release?.until ?? summary.revision);
     const expected = this.#truth.versions(key).findLast((one) => one.revision <= revision)?.record;
+    if (release && record === undefined && expected?.lease) return;
     assertProperty(sameRecord(record, expected), PROPERTIES.exact, () => {
       return `${key} at ${revision} is of ${record?.modRevision}, not of ${expected?.modRevision}`;
     });
     if (record !== undefined) this.#open(record.value);
   }
 
-  /** The state is one that the members had. With a time, it's the one before the first later entry. */
+  /** The state is one that the members had. With a time, it precedes the first later entry. */
   #checkPosition(
     { machine: { summary }, directory, full }: ArchivedState["built"],
     target: RestoreTarget,
@@ -209,12 +211,15 @@ export class Restores {
     const { appliedIndex } = summary;
     const included = log.timesMs.slice(this.areClocksRight ? 0 : full.index + 1, appliedIndex + 1);
     const next = log.timesMs.slice(appliedIndex + 1).find((timeMs) => timeMs > 0);
-    const isComplete = !this.areClocksRight || next === undefined || next > target.timeMs;
+    // Before a gap, a backup's own time lacks the entries that weren't applied by then.
+    const isBackup = target.timeMs === full.timeMs;
+    const isComplete =
+      isBackup || !this.areClocksRight || next === undefined || next > target.timeMs;
     assertProperty(
       isComplete && included.every((timeMs) => timeMs <= target.timeMs),
       PROPERTIES.exact,
       () => {
-        return `${directory} at ${target.timeMs} ends at entry ${appliedIndex}, before one of ${next}`;
+        return `${directory} at ${target.timeMs} ends at ${appliedIndex}, before ${next}`;
       },
     );
   }

@@ -13,12 +13,14 @@ import {
   NO_BYTES,
   Timelines,
 } from "../../../node/src/archive/index.ts";
+import type { Segment } from "../../../node/src/archive/names.ts";
 import { ArchivedState } from "../../../node/src/storage/archived-state.ts";
 import { MemoryStore } from "../../../node/testing/archive/memory-store.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
-import { noKeys } from "../../../node/testing/replica/replica.ts";
+import { ShardMachine } from "../../../node/testing/mvcc/shard-machine.ts";
 import { SIMULATED_STORAGE } from "../../../node/testing/storage/simulated.ts";
 import { startTrio } from "../three-nodes.test-kit.ts";
+import { MemberKeys } from "./keys.test-kit.ts";
 
 const DAY_MS = 86_400_000;
 const LATEST = { type: "latest" } as const;
@@ -35,11 +37,13 @@ class ArchivedCluster implements Archive {
   };
   readonly requests = { put: 0, get: 0, list: 0, delete: 0 };
   readonly cluster: VirtualCluster;
+  readonly keys: MemberKeys;
   clockErrorMs = 0;
   /** Called after an object is stored. It delays the response. */
   onPut = (_path: string): Promise<void> => Promise.resolve();
 
-  constructor(cluster: VirtualCluster) {
+  constructor(cluster: VirtualCluster, keys = new MemberKeys([])) {
+    this.keys = keys;
     this.cluster = cluster;
   }
 
@@ -47,7 +51,7 @@ class ArchivedCluster implements Archive {
   start(at: number, options: Partial<ArchiverOptions> = {}, tickMs = 100): Archiver {
     const { runtime, ...parts } = this.cluster.partsOf(at);
     const archiver = new Archiver({
-      ...{ ...parts, clusterId: "1".repeat(32), shard: 0, keys: noKeys },
+      ...{ ...parts, clusterId: "1".repeat(32), shard: 0, keys: this.keys },
       options: { ...OPTIONS, ...options },
       destination: this.#destination(),
       runtime: {
@@ -91,26 +95,26 @@ class ArchivedCluster implements Archive {
   }
 }
 
-async function startSingle(): Promise<ArchivedCluster> {
+async function startSingle(keys = new MemberKeys([])): Promise<ArchivedCluster> {
   const timeouts = optionsWith({
     tickMs: 5000,
     electionTimeoutMs: 50_000,
     heartbeatIntervalMs: 5000,
   });
-  const options = { ...timeouts, historyCheckMs: 60_000 };
+  const options = { ...timeouts, historyCheckMs: 60_000, oldKeyRetentionMs: 0 };
   const cluster = new VirtualCluster({
     nodes: 1,
     roundTripUs: 400,
     options,
     storage: SIMULATED_STORAGE,
     seed: 1,
+    keys: () => keys,
   });
   await cluster.elect();
-  await cluster.write(3);
-  return new ArchivedCluster(cluster);
+  return new ArchivedCluster(cluster, keys);
 }
 
-test("scenario 1: segments of two leaders overlap, and backups end inside or beyond one", async () => {
+test("scenario 1: two leaders' segments overlap, and backups end inside or beyond one", async () => {
   const cluster = await startTrio();
   const archive = new ArchivedCluster(cluster);
   const archivers = cluster.living.map((at) => archive.start(at, { intervalMs: 200 }));
@@ -129,7 +133,8 @@ test("scenario 1: segments of two leaders overlap, and backups end inside or bey
   await archive.pass(1000);
 
   const { home, periods } = await archive.list();
-  const segments = await Array.fromAsync(listSegments(archive, home, { after: 0, last: 1e6 }));
+  const segments: Segment[] = [];
+  for await (const one of listSegments(archive, home, { after: 0, last: 1e6 })) segments.push(one);
   assert.ok(segments.some(({ first }, at) => first <= (segments[at - 1]?.last ?? 0)));
   assert.ok(
     home.fulls.some(({ index }) =>
@@ -201,6 +206,35 @@ test("retention spares a backup that runs for longer than the grace period", asy
   await archive.pass(10_000);
   const { fulls, manifests } = (await archive.list()).home;
   assert.deepEqual([fulls.length, manifests.length], [2, 2]);
+});
+
+test("a replaced key is needed until its last backup has been deleted", async () => {
+  const ring = ["k1"];
+  const archive = await startSingle(new MemberKeys(ring));
+  const options = { retentionMs: 0, fullBackupsMin: 1, graceMs: 300_000, scanMs: 60_000 };
+  const archiver = archive.start(0, options, 5000);
+  await archive.pass(60_000);
+  ring.push("k2");
+  await archive.pass(300_000);
+  archive.keys.retireOlderKeys();
+  await archive.pass(120_000);
+  await Promise.all([archiver.execute("full", 10_000), archive.pass(200_000)]);
+  assert.deepEqual(archiver.status()?.keysNeeded, ["k1", "k2"]);
+  await archive.pass(300_000);
+  assert.deepEqual(archiver.status()?.keysNeeded, ["k2"]);
+});
+
+test("a demoted store gets no further shard, which would accept writes", () => {
+  const home = new ShardMachine(0);
+  const map = { ...new ShardMachine(0, 3).state.map, version: 2 };
+  for (const [type, count] of [
+    ["demote", 2],
+    ["promote", 3],
+  ] as const) {
+    home.apply({ type: "archive", step: { type } });
+    home.step({ type: "configure", shard: 0, map });
+    assert.equal(home.state.map.shards.length, count);
+  }
 });
 
 test("a backup from a clock that was a year ahead doesn't suspend the schedule", async () => {

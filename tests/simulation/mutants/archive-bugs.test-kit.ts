@@ -1,7 +1,7 @@
 /** Each breaks one rule of continuous backups. */
 import { PROPERTIES } from "../archive/restores.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
-import type { BySimulation, Mutant } from "./mutant.test-kit.ts";
+import { type BySimulation, byUnit, type Mutant } from "./mutant.test-kit.ts";
 
 const seenIn = "continuous backups, ADR 15";
 
@@ -48,6 +48,9 @@ export const archiveBugs: readonly Mutant[] = [
     bug: "a restore undoes a move that the target hasn't adopted at its revision",
     seenIn,
     edits: [{ file: "archive/read/layout.ts", find: ": finishMoves(states)", replace: ": states" }],
-    caughtBy: { ...violates("restorable", "exact"), isSharded: true },
+    caughtBy: byUnit(
+      "node/src/archive/read/layout.test.ts",
+      "a forgotten release goes to its target, not to a canceled or a later copy",
+    ),
   },
 ];

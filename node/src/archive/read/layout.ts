@@ -6,6 +6,7 @@
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { ByteReader } from "../../codec/index.ts";
 import {
+  ALL_KEYS,
   covers,
   fingerprintOf,
   firstShardState,
@@ -53,8 +54,18 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
       store.catalogs.get(directory) ?? (await new CatalogReader(archive.store, directory).read());
     const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);
     shards.push({ catalog, state });
-    // At one revision, another shard may know of more shards than shard 0 does.
-    if (state.map.shards.length >= map.shards.length) map = newestMap([map, state.map]);
+    if (shards.length < map.shards.length) continue;
+    // A shard whose revision lags may have moved keys to one that shard 0 adds after the target.
+    const known = finishMoves(shards.map((one) => one.state));
+    if (
+      covers(
+        known.flatMap(({ owned }) => owned),
+        ALL_KEYS,
+      )
+    )
+      break;
+    const larger = known.map((one) => one.map).filter((one) => one.shards.length > shards.length);
+    map = newestMap([map, ...larger]);
   }
   // An idle store can change its map without a revision, so readers may see different versions.
   const states = shards.map(({ state }) => ({ ...state, map: { ...map, version: 1 } }));
@@ -88,7 +99,7 @@ function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
     const { id, from, to, start, end } = move;
     const state = states[to];
     const isOwned = finished.some(({ owned }) => owned.some((one) => overlaps(one, move)));
-    if (state === undefined || isOwned || (states[from]?.decided.move ?? id) < id) continue;
+    if (state === undefined || isOwned || (states[from]?.decided.move ?? 0) < id) continue;
     const tenure = { start, end, since: Number.MAX_SAFE_INTEGER, source: from, restsUntilMs: 0 };
     finished[to] = { ...state, incoming: null, owned: [...state.owned, tenure] };
   }

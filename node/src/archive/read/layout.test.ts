@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SampleArchive } from "../../../testing/archive/sample-archive.ts";
+import {
+  ALL_KEYS,
+  firstShardState,
+  type Move,
+  type ShardMap,
+  type ShardState,
+} from "../../kv/index.ts";
+import { readLayout } from "./layout.ts";
+import { Timelines } from "./timelines.ts";
+
+const NAMES = ["a", "b", "c"];
+const owned = [{ ...ALL_KEYS, since: 1, source: 0, restsUntilMs: 0 }];
+
+function mapOf(count: number): ShardMap {
+  const shards = NAMES.slice(0, count).map((clusterId) => ({ clusterId }));
+  return { version: count, shards, prefixes: [""] } as unknown as ShardMap;
+}
+
+function copying(move: Pick<Move, "id" | "from" | "to">): Partial<ShardState> {
+  return { incoming: { move: { ...ALL_KEYS, ...move } } } as Partial<ShardState>;
+}
+
+/** How many ranges each shard gets, if the replays to a revision end in these states. */
+async function rangeCounts(...states: readonly Partial<ShardState>[]): Promise<unknown> {
+  const archive = new SampleArchive();
+  for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).sample(1, []);
+  const layout = await readLayout({
+    archive,
+    store: await new Timelines(archive.store).read({ clusterId: "a", beganAtMs: 0, parent: "" }),
+    target: { type: "revision", revision: 1 },
+    replay: ({ directory }) => {
+      const shard = NAMES.indexOf(directory);
+      return Promise.resolve({ ...firstShardState(shard, mapOf(3)), owned: [], ...states[shard] });
+    },
+  });
+  return layout.map(({ state }) => state?.owned.length);
+}
+
+test("a shard that shard 0 adds after the revision is restored only if it has keys", async () => {
+  assert.deepEqual(await rangeCounts({ map: mapOf(2) }, { owned }, {}), [0, 1]);
+  assert.deepEqual(await rangeCounts({ map: mapOf(2) }, {}, { owned }), [0, 0, 1]);
+});
+
+test("a forgotten release goes to its target, not to a canceled or a later copy", async () => {
+  const source = { decided: { move: 6, until: 1, atMs: 0 } };
+  const target = copying({ id: 6, from: 0, to: 2 });
+  for (const other of [copying({ id: 5, from: 0, to: 1 }), copying({ id: 7, from: 2, to: 1 })])
+    assert.deepEqual(await rangeCounts(source, other, target), [0, 0, 1]);
+});
