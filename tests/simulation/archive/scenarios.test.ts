@@ -114,7 +114,7 @@ async function startSingle(keys = new MemberKeys([])): Promise<ArchivedCluster> 
   return new ArchivedCluster(cluster, keys);
 }
 
-test("scenario 1: two leaders' segments overlap, and backups end inside or beyond one", async () => {
+test("scenario 1: two leaders' segments overlap; backups end inside or beyond one", async () => {
   const cluster = await startTrio();
   const archive = new ArchivedCluster(cluster);
   const archivers = cluster.living.map((at) => archive.start(at, { intervalMs: 200 }));
