@@ -1,7 +1,7 @@
 /** Demotion, and the switch to a standby. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFileSync, existsSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import type { RestorePlan } from "@kvcluster/protocol";
 import { PutRequest, RangeRequest, type RequestOp } from "@kvcluster/protocol/etcd";
 import { GrpcClient } from "../etcd/grpc-client.test-kit.ts";
@@ -114,4 +114,16 @@ scenario("a standby outlasts damage and a missing key; a forced switch fences", 
   await assert.rejects(primary.client.put("late", ""), DEMOTED);
   for (const path of archive.files("*/markers/promoted-*")) rmSync(path);
   await eventually("it can be promoted", () => primary.client.admin.promoteCluster());
+});
+
+scenario("a read-only standby gets past damage with the next full backup", async (archive) => {
+  const [primary, next] = [await archive.start(), await archive.blank()];
+  const segment = archive.segmentOf(await primary.save("first"));
+  flipBit(segment);
+  // Unlike a file mode, this also keeps root from writing markers.
+  symlinkSync("nowhere/markers", segment.replace(/\/log\/\d+\/.*/, "/markers"));
+  const standby = archive.follow(next.node);
+  await eventually("it can't mark the damage", () => standby.log().includes("isn't recorded"));
+  await primary.fullBackup();
+  await standby.reaches(await primary.save("second"));
 });
