@@ -49,7 +49,7 @@ export interface ShardBackupStatus {
   readonly clusterId: string;
   /** Whether the leader has the setting `backup.url`. */
   readonly isEnabled: boolean;
-  /** False until the leader has listed the archive, which tells it the periods, backups and tests. */
+  /** False until the leader has listed the archive, and so knows its periods and tests. */
   readonly isListed: boolean;
   /** The revision at which it became read-only; null if it accepts writes. */
   readonly demotedAt: number | null;

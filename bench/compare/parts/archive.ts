@@ -62,7 +62,7 @@ async function awaitArchived(running: RunningSystem): Promise<number> {
 
 type Pair = readonly [plain: Result, archived: Result];
 
-/** Both run during the same seconds, because the machine's speed drifts by more than they differ. */
+/** Both run at the same time, because the machine's speed drifts by more than they differ. */
 async function measurePuts(context: BenchContext, url: string): Promise<readonly Pair[]> {
   await using cleanup = new AsyncDisposableStack();
   const { path } = cleanup.use(mkdtempDisposableSync(join(context.directory, "puts-")));
@@ -241,7 +241,7 @@ async function measureRestores(context: BenchContext, url: string): Promise<stri
   const { etcd, sizes } = context;
   const ours = await prepareArchive(context, url);
   const all = etcd === null ? ours : [...ours, await prepareEtcd(context, etcd)];
-  const rows = all.map((restore) => ({ restore, seconds: [] as number[], peakBytes: 0 }));
+  const rows = all.map((restore) => ({ restore, seconds: Array.of<number>(), peakBytes: 0 }));
   for (let round = 0; round < sizes.rounds; round += 1) {
     for (const row of rows) {
       const { seconds, peakBytes } = await timeRestore(context, row.restore);
@@ -276,8 +276,8 @@ async function run(context: BenchContext): Promise<PartReport> {
       pairs.push(...(await measurePuts(context, s3.url(`puts-${start}`))));
     context.say(putsTable(pairs));
     const text = [
-      `Two clusters side by side, each with 256 puts of ${VALUE_BYTES} bytes in flight. One archives ` +
-        "to SeaweedFS, which runs on the same cores.",
+      `Two clusters side by side, each with 256 puts of ${VALUE_BYTES} bytes in flight. ` +
+        "One archives to SeaweedFS, which runs on the same cores.",
       putsTable(pairs),
       `${count(manyKeys)} keys, from the start of the restore until one member is ready. ` +
         `KVCluster reads from SeaweedFS, with the smallest pod's settings. Medians of ${rounds}.`,
