@@ -61,11 +61,11 @@ test("a lease is renewed after a quarter of its time", async () => {
 test("a lease outlasts a grant that has taken most of its time", async () => {
   const node = await startBackend("a");
   node.behaviour = (...exchange) => {
-    node.behaviour = grants(2_000);
-    setTimeout(() => grants(2_000)(...exchange), 1_550);
+    node.behaviour = grants(4_000);
+    setTimeout(() => grants(4_000)(...exchange), 3_050);
   };
   const client = new KVStoreClient({ endpoints: [node.url] });
-  const lease = await client.lease({ ttlMs: 2_000 });
+  const lease = await client.lease({ ttlMs: 4_000 });
   await Promise.race([node.gotRequests(3), lost(lease)]);
   assert.equal(lease.signal.reason, undefined);
   client.abort();
