@@ -40,7 +40,11 @@ test("kv lock runs a command with its token, ends as it does, and releases the l
   const renewed = unlocked(60_000, { status: 200, body: { remainingMs: 60_000 } });
   const { code, err, received } = await lockWith(renewed, script);
   assert.equal(code, 15, err);
-  assert.equal(received.at(-1), "DELETE /v1/leases/7");
+  // The watch has a connection of its own, so it can arrive last.
+  assert.equal(
+    received.findLast((one) => !one.includes("/watch")),
+    "DELETE /v1/leases/7",
+  );
 });
 
 test("Ctrl-C ends kv lock and kv elect without a lease, whatever they are doing", async () => {
