@@ -12,7 +12,7 @@ import {
   ReferenceState,
   type Version,
 } from "../../../node/testing/mvcc/reference-state.ts";
-import { unseal } from "../archive/keys.test-kit.ts";
+import { unseal } from "../archiver/keys.test-kit.ts";
 
 export { keyText };
 

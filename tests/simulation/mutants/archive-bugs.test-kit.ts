@@ -1,5 +1,5 @@
 /** Each breaks one rule of continuous backups. */
-import { PROPERTIES } from "../archive/restores.test-kit.ts";
+import { PROPERTIES } from "../archiver/restores.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
 import { type BySimulation, byUnit, type Mutant } from "./mutant.test-kit.ts";
 

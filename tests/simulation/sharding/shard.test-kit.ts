@@ -7,7 +7,7 @@ import type { TaskQueue } from "../../../node/src/service/limits/scheduler.ts";
 import { LocalReplica } from "../../../node/src/service/replica/local-replica.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
 import { noKeys } from "../../../node/testing/replica/replica.ts";
-import type { Archiving } from "../archive/archiving.test-kit.ts";
+import type { Archiving } from "../archiver/archiving.test-kit.ts";
 import { CommittedLog } from "../checks/committed-log.test-kit.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
 import { checkerOf } from "../checks/member-checker.test-kit.ts";

@@ -6,7 +6,7 @@ import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardStep } from "../../../node/src/kv/index.ts";
 import { isSettled } from "../../../node/src/shards/index.ts";
 import { EVERYTHING } from "../../../node/testing/mvcc/state.ts";
-import { Archiving } from "../archive/archiving.test-kit.ts";
+import { Archiving } from "../archiver/archiving.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
 import { assertProperty, toViolation, type Violation } from "../checks/violation.test-kit.ts";
 import { Random } from "../random.test-kit.ts";

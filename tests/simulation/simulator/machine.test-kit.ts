@@ -15,7 +15,7 @@ import type { ReplicaOptions, StateReader, StateSummary } from "../../../node/sr
 import type { Shards } from "../../../node/src/shards/index.ts";
 import type { StorageOptions } from "../../../node/src/storage/options.ts";
 import { noKeys } from "../../../node/testing/replica/replica.ts";
-import type { Archiving } from "../archive/archiving.test-kit.ts";
+import type { Archiving } from "../archiver/archiving.test-kit.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { MemberChecker } from "../checks/member-checker.test-kit.ts";
 import { keyText, type Model, sameRecord } from "../checks/model.test-kit.ts";

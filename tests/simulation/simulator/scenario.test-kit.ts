@@ -81,7 +81,7 @@ export interface Scenario {
   readonly quietUs: number;
   /** How often the cluster is harmed and healed. */
   readonly rounds: number;
-  /** With continuous backups (../archive). */
+  /** With continuous backups (../archiver). */
   readonly isArchived?: boolean;
 }
 

@@ -6,7 +6,7 @@
 
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ClusterId, NodeId } from "../../../node/src/raft/index.ts";
-import { Archiving } from "../archive/archiving.test-kit.ts";
+import { Archiving } from "../archiver/archiving.test-kit.ts";
 import { CommittedLog } from "../checks/committed-log.test-kit.ts";
 import { checkCalm, checkConvergence, describeLeaders } from "../checks/convergence.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";

@@ -218,9 +218,11 @@ export class Archiving {
     });
   }
 
-  #everArchived(shard: number): readonly LogRange[] {
+  #everArchived(shard: number, except?: ReadonlySet<string>): readonly LogRange[] {
     const prefix = `${directoryOf(this.#truth().shards[shard]?.clusterId ?? "")}/log/`;
-    const paths = this.#bucket.history.filter((path) => path.startsWith(prefix));
+    const paths = this.#bucket.history.filter(
+      (path) => path.startsWith(prefix) && !except?.has(path),
+    );
     return mergeRanges(paths.flatMap((path) => segmentName.read(posix.basename(path)) ?? []));
   }
 
@@ -237,7 +239,8 @@ export class Archiving {
     const readEntries: Storage["readEntries"] = (...[from, to, bytesMax, done]) =>
       storage.readEntries(from, to, bytesMax, (entries) => {
         if (entries.length === 0) {
-          first = (rangeAt(this.#everArchived(shard), from - 1)?.last ?? from - 1) + 1;
+          const known = this.#everArchived(shard, this.#bucket.latePuts);
+          first = (rangeAt(known, from - 1)?.last ?? from - 1) + 1;
           if (first <= member.lostIndex) this.#gaps.push({ shard, first, last: to });
         }
         done(entries);

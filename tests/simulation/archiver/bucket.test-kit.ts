@@ -31,6 +31,8 @@ export class Bucket {
   readonly contents: MemoryStore = new MemoryStore();
   /** Every path that was ever stored. */
   readonly history: string[] = [];
+  /** Stored although the put failed, so a leader may not know of them. */
+  readonly latePuts: Set<string> = new Set();
   isFaulty = false;
   readonly #world: Surroundings;
   readonly #latencyUs: number;
@@ -99,6 +101,7 @@ export class Bucket {
       const what = `bucket ${call}${isLate ? " after its failure" : ""}`;
       coverage.count(what);
       trace.record({ atUs: queue.nowUs, who: from.host, what, details: [path] });
+      if (isLate && call === "put") this.latePuts.add(path);
       const result = effect();
       if (!isLate) from.later(delayUs(), () => resolve(result));
     });
