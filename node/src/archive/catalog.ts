@@ -55,6 +55,17 @@ export async function listNames<T>(
     });
 }
 
+/** All objects below a directory, in the order in which to delete them. */
+export async function* walk(
+  store: ObjectStore,
+  directory: string,
+): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
+  const { objects, directories } = await store.list(directory);
+  for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
+  // The manifests in full/ go first, and the samples in states/, which name the shards, last.
+  for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
+}
+
 export function idsMarked(markers: readonly Marker[], type: "damaged" | "expired"): Set<string> {
   return new Set(markers.flatMap((one) => (one.type === type ? [one.id] : [])));
 }

@@ -3,7 +3,7 @@
  * in the backup tool. Like the replica, this layer does I/O only through its ports.
  */
 
-export { type Catalog, idsMarked } from "./catalog.ts";
+export { type Catalog, idsMarked, walk } from "./catalog.ts";
 export {
   directoryOf,
   type FullBackup,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SampleArchive } from "../../testing/archive/sample-archive.ts";
+import { samplePath } from "./names.ts";
 import { periodsOf } from "./periods.ts";
 import { expire, obsoletePaths, planRetention } from "./retention.ts";
 
@@ -17,7 +18,11 @@ async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) 
   const { store } = archive;
   const { directories: partIds } = await store.list("a/parts");
   const catalog = await archive.catalog();
-  const plan = planRetention({ ...catalog, partIds }, { ...POLICY, fullBackupsMin }, timeMs);
+  const plan = planRetention(
+    { ...catalog, partIds, isHome: true },
+    { ...POLICY, fullBackupsMin },
+    timeMs,
+  );
   if (plan === null) return null;
   await expire(store, catalog, { ...plan, timeMs });
   const periods = periodsOf(await archive.catalog());
@@ -64,4 +69,23 @@ test("parts without a manifest are deleted after the grace period, unless foreig
   const archive = fourBackups().add("a/parts/100.x/0").add("a/parts/mine/0");
   assert.deepEqual(await pass(archive, 119), ["10-44", 0]);
   assert.deepEqual(await pass(archive, 120), ["10-44", 1]);
+});
+
+test("a removed shard's objects are deleted with the last backup that needs them", async () => {
+  const archive = fourBackups().add("b/keys/k").add("c/keys/k");
+  for (const [index, shards] of [
+    [9, ["b", "c"]],
+    [25, ["b"]],
+  ] as const) {
+    const since = { index, revision: index, timeMs: 0 };
+    archive.add(samplePath("a", { ...since, since, shards }));
+  }
+  const keptAt = async (timeMs: number): Promise<boolean[]> => {
+    await pass(archive, timeMs);
+    return Promise.all(
+      ["b", "c"].map(async (one) => (await archive.store.get(`${one}/keys/k`)) !== null),
+    );
+  };
+  assert.deepEqual(await keptAt(500), [true, true]);
+  assert.deepEqual(await keptAt(520), [true, false]);
 });

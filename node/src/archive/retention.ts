@@ -3,7 +3,7 @@
  * and segments stay for a grace period, so that running restores finish. Each pass starts from the
  * bucket's names alone, so it can be interrupted anywhere.
  */
-import { type Catalog, idsMarked, listNames } from "./catalog.ts";
+import { type Catalog, idsMarked, listNames, walk } from "./catalog.ts";
 import {
   fullPath,
   LOG_ID,
@@ -38,16 +38,20 @@ export interface RetentionPlan {
   readonly obsoleteMarkers: readonly Marker[];
   /** The IDs whose parts are deleted. */
   readonly obsoleteParts: readonly string[];
+  /** The directories of shards that had left the store by `oldestIndex`. */
+  readonly obsoleteShards: readonly string[];
 }
 
 export interface RetentionFacts extends Catalog {
   /** The directories of parts, as listed before the catalog, without that of a running backup. */
   readonly partIds: readonly string[];
+  /** Shard 0 also deletes for former shards, which have no leader any more. */
+  readonly isHome?: boolean;
 }
 
 /** Pure. @returns null if there is no usable full backup, in which case nothing may be deleted */
 export function planRetention(
-  { fulls, manifests, markers, ranges, partIds }: RetentionFacts,
+  { fulls, manifests, markers, ranges, samples, partIds, isHome }: RetentionFacts,
   policy: RetentionPolicy,
   nowMs: number,
 ): RetentionPlan | null {
@@ -92,7 +96,27 @@ export function planRetention(
   const obsoleteParts = partIds.filter(
     (id) => !keptIds.has(id) && (expiredIds.has(id) || timeOfId(id) <= abandonedBeforeMs),
   );
-  return { expiring, keptIds, keptFrom, tested, oldestIndex, obsoleteMarkers, obsoleteParts };
+  const obsoleteShards = isHome ? formerShards(samples, oldestIndex) : [];
+  return {
+    expiring,
+    keptIds,
+    keptFrom,
+    tested,
+    oldestIndex,
+    obsoleteMarkers,
+    obsoleteParts,
+    obsoleteShards,
+  };
+}
+
+function obsoleteSamples(samples: Catalog["samples"], oldestIndex: number): Catalog["samples"] {
+  return samples.filter(({ index }) => index < oldestIndex).slice(0, -1);
+}
+
+function formerShards(samples: Catalog["samples"], oldestIndex: number): readonly string[] {
+  const obsolete = obsoleteSamples(samples, oldestIndex);
+  const kept = new Set(samples.slice(obsolete.length).flatMap(({ shards }) => shards));
+  return [...new Set(obsolete.flatMap(({ shards }) => shards))].filter((one) => !kept.has(one));
 }
 
 /** Marks the plan's full backups as expired. That hides them even if deletes are denied. */
@@ -124,7 +148,9 @@ export async function* obsoletePaths(
       if (segment.last < keptFrom && !isTested) yield `${path}/${segmentName.write(segment)}`;
     }
   }
-  const earlier = samples.filter(({ index }) => index < plan.oldestIndex);
-  for (const sample of earlier.slice(0, -1)) yield samplePath(directory, sample);
+  for (const shard of plan.obsoleteShards)
+    for await (const { path } of walk(store, shard)) yield path;
+  for (const sample of obsoleteSamples(samples, plan.oldestIndex))
+    yield samplePath(directory, sample);
   for (const marker of plan.obsoleteMarkers) yield markerPath(directory, marker);
 }

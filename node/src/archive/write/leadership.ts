@@ -251,7 +251,8 @@ export class Leadership {
       throw new ArchiveError("ARCHIVE_FORKED", `${why}: give this cluster another backup.url`);
     }
     const timeMs = runtime.wallMs();
-    const plan = planRetention({ ...catalog, partIds }, options, timeMs);
+    const isHome = this.#setup.shard === 0;
+    const plan = planRetention({ ...catalog, partIds, isHome }, options, timeMs);
     if (plan === null) return;
     this.inventory.remove(plan.expiring);
     await expire(destination.store, catalog, { ...plan, timeMs });
@@ -277,8 +278,8 @@ export class Leadership {
     if (pass === null) return;
     const errors: unknown[] = [];
     for await (const path of obsoletePaths(store, pass.catalog, pass.plan)) {
-      // Without its marker, a manifest that couldn't be deleted would be listed again.
-      const errorsMax = path.includes("/markers/") ? 1 : FAILED_DELETES_MAX;
+      // Markers and samples tell the next pass what is left to delete.
+      const errorsMax = /\/(markers|states)\//.test(path) ? 1 : FAILED_DELETES_MAX;
       if (this.#hasEnded || errors.length >= errorsMax) break;
       await store.delete(path).catch((error: unknown) => errors.push(error));
     }

@@ -1,4 +1,5 @@
 /** The commands of the backup tool that read no backup. */
+
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
@@ -9,6 +10,7 @@ import {
   TIMELINES,
   Timelines,
   timelineName,
+  walk,
 } from "../../archive/index.ts";
 import { createPrivateFile } from "../../crypto/index.ts";
 import type { Reader } from "./reader.ts";
@@ -54,16 +56,6 @@ export async function checkStore(store: ObjectStore): Promise<object> {
     ),
     deleteMs: await timed("delete", () => store.delete(path).then(() => true)),
   };
-}
-
-async function* walk(
-  store: ObjectStore,
-  directory: string,
-): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
-  const { objects, directories } = await store.list(directory);
-  for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
-  // The manifests in full/ go first, and the samples in states/, which name the shards, last.
-  for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
 }
 
 /** Deletes a timeline. It can be repeated after an interruption. */

@@ -148,6 +148,13 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
     },
     request: put,
   },
+  DEMOTED: {
+    prepare: async ({ node }) => {
+      await node.memory.propose({ type: "archive", step: { type: "demote" } }, 1000);
+    },
+    request: put,
+  },
+  BACKUP_DISABLED: { request: { method: "POST", url: "/v1/backup/full" } },
   IMPORT_IN_PROGRESS: {
     prepare: ({ node }) => {
       const { revision } = node.memory.store.summary;
