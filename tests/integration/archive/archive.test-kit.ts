@@ -1,6 +1,6 @@
 /** An archive, the backup tool, and real nodes that write to it. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, type PromiseWithChild } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,6 +16,15 @@ import { readRing, sealWith, writeSecretly } from "../harness/key-ring.test-kit.
 import { metric } from "../harness/metric.test-kit.ts";
 import type { Settings, TestNode } from "../harness/node.test-kit.ts";
 import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
+
+type ToolRun = PromiseWithChild<{ stdout: string; stderr: string }>;
+
+interface Standby {
+  readonly statusFile: string;
+  log(): string;
+  reaches(revision: number): Promise<unknown>;
+  promote(plan: object): ToolRun;
+}
 
 export type Contents = Record<string, string>;
 type Word = string | number;
@@ -66,7 +75,7 @@ export class TestArchive {
   }
 
   /** Rejects with the tool's standard error. */
-  spawn(command: string, ...flags: readonly Word[]) {
+  spawn(command: string, ...flags: readonly Word[]): ToolRun {
     const program = programOf("node/src/bin/backup-tool.ts");
     const words = [program, command, this.url, ...this.keyFlags, ...flags.map(String)];
     const env = { NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] };
@@ -106,7 +115,7 @@ export class TestArchive {
   }
 
   /** Runs a standby in a blank node's directory. */
-  follow(node: TestNode, ...flags: readonly Word[]) {
+  follow(node: TestNode, ...flags: readonly Word[]): Standby {
     const [planFile, statusFile] = [`${node.configFile}.plan`, `${node.configFile}.status`];
     const files = ["--config", node.configFile, "--plan-file", planFile];
     const ended = this.spawn(
@@ -225,7 +234,11 @@ export class Site {
     return { revision, time };
   }
 
-  async http(method: string, path: string, { json, key }: { json?: object; key?: string } = {}) {
+  async http(
+    method: string,
+    path: string,
+    { json, key }: { json?: object; key?: string } = {},
+  ): Promise<Record<string, unknown>> {
     const headers = {
       authorization: `Bearer ${await this.cluster.adminToken()}`,
       ...(json && { "content-type": "application/json" }),
