@@ -52,8 +52,16 @@ export function restoreStatusOf(
 /** For a KVCluster without a store. Returns null if its nodes should start. */
 export function archiveStateOf(observed: Observed, restore: ArchiveRestore): RestoreState | null {
   const { cluster, claims, statefulSet, nodes } = observed;
+  const retained = claims.filter((one) => !one.isForRestore && !isBeingDeleted(one));
+  const isStandby = restore.follow && restore.promote === undefined;
+  if (isStandby && statefulSet === null && retained.length > 0) {
+    const why =
+      "this standby would become a second primary on the volumes of an earlier store: delete " +
+      `the claims ${retained.map(({ name }) => name).join(", ")}, or use another name`;
+    return { type: "blocked", why };
+  }
   if (mayStartBlank(cluster) || inheritedStatus(observed) !== null) return null;
-  if (statefulSet !== null || claims.some((one) => !one.isForRestore && !isBeingDeleted(one))) {
+  if (statefulSet !== null || retained.length > 0) {
     // Existing volumes win. If they turn out to be blank, the archive has to be empty too.
     const areBlank = nodes.every((node) => node.type === "responded" && node.phase === "blank");
     const isOpen = restore.ifEmpty === "StartBlank" && currentPlan(cluster, restore) === null;
