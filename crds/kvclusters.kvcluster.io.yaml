@@ -71,10 +71,11 @@ spec:
                 has(self.status.sharding.unrestored)))"
               message: "spec.bootstrap is used only when the store is created: put the former value back (to
                 restore a backup, create a new KVCluster)"
-            - rule: "!has(self.status) || !has(self.status.restore) || has(self.status.clusterId) ||
-                self.status.restore.mode != 'Follow' || (has(self.spec.bootstrap.restore) &&
-                has(self.spec.bootstrap.restore.archive) &&
-                self.spec.bootstrap.restore.archive.follow)"
+            - rule: has(self.spec.shardOf) || (has(self.status) && has(self.status.clusterId)) ||
+                !(has(oldSelf.spec.bootstrap.restore) && has(oldSelf.spec.bootstrap.restore.archive)
+                && oldSelf.spec.bootstrap.restore.archive.follow) ||
+                (has(self.spec.bootstrap.restore) && has(self.spec.bootstrap.restore.archive) &&
+                self.spec.bootstrap.restore.archive.follow)
               message: "this standby would become a second primary: keep follow, and set
                 spec.bootstrap.restore.archive.promote"
           properties:

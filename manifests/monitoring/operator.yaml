@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 32b3f6b4647645e93e79e31d3baea505
+# chart 2891c4c762f173eb30548323193aaaed
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -1,5 +1,6 @@
 # Continuous backups to S3 (docs/operations/archive-kubernetes.md). If the namespace is lost, this
-# manifest, the bucket's credentials and a recovery key bring the data back.
+# manifest, the bucket's credentials and a recovery key in the Secret archived-recovery-key bring
+# the data back.
 apiVersion: kvcluster.io/v1alpha1
 kind: KVCluster
 metadata:

@@ -472,7 +472,7 @@ test("a standby's restore can be removed only after all shards are restored", as
     await server().kube.patch(`${server().pathOf("standby")}/status`, { status });
     return await server().tryPatch("standby", { spec: { bootstrap: null } });
   };
-  const following = await removeWith({ restore: { mode: "Follow", request: "a" } });
+  const following = await removeWith({});
   assertRejected(following, { field: "<nil>", says: "this standby would become a second" });
   const sharding = { ready: "1/2", mapVersion: 1, shards: [], unrestored: [1] };
   const halfway = await removeWith({ clusterId: "5f0c", sharding });

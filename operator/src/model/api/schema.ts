@@ -82,9 +82,8 @@ const root = Type.Object(
       },
       {
         rule:
-          "!has(self.status) || !has(self.status.restore) || has(self.status.clusterId) || " +
-          "self.status.restore.mode != 'Follow' || (has(self.spec.bootstrap.restore) && " +
-          "has(self.spec.bootstrap.restore.archive) && self.spec.bootstrap.restore.archive.follow)",
+          "has(self.spec.shardOf) || (has(self.status) && has(self.status.clusterId)) || " +
+          `!(${follows("oldSelf")}) || (${follows("self")})`,
         message:
           "this standby would become a second primary: keep follow, and set " +
           "spec.bootstrap.restore.archive.promote",
@@ -95,3 +94,8 @@ const root = Type.Object(
 
 /** Structural schema of the whole object but for `apiVersion`, `kind` and `metadata`. */
 export const rootStructure: JsonObject = structuralSchema(root);
+
+function follows(object: "self" | "oldSelf"): string {
+  const restore = `${object}.spec.bootstrap.restore`;
+  return `has(${restore}) && has(${restore}.archive) && ${restore}.archive.follow`;
+}

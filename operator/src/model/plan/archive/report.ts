@@ -17,7 +17,7 @@ export function mayArchiveNeed(observed: Observed, key: string): boolean {
   const report = backupReportOf(observed);
   if (report === null) return true;
   const { restore, recoveredFrom } = observed.cluster.status ?? {};
-  // Earlier timelines may share the key ring, and the store reports only on its own.
+  // The store reports the keys of earlier timelines, but only of those in its own archive.
   const hasAncestor = restore?.mode === "Restore" || recoveredFrom !== undefined;
   return report.shards.some(
     ({ keysNeeded, isEnabled, isListed, hasKeyRecovery }) =>

@@ -114,7 +114,8 @@ export function keyRotationErrors(observed: Observed): readonly string[] {
   if (ring.keys.length < RING_KEYS_MAX) return [];
   return [
     `${secret} has ${ring.keys.length} encryption keys, so rotation has stopped: set ` +
-      "spec.encryption.deleteOldKeysAfter, or delete those that no backup needs",
+      "spec.encryption.deleteOldKeysAfter, or delete those that no backup needs. " +
+      "An archive needs its keys for as long as spec.backup.retention says",
   ];
 }
 
