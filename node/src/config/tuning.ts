@@ -103,7 +103,7 @@ const rules = {
   },
   backup: {
     /** Size at which a segment, or a part of a full backup, ends. */
-    objectBytes: memoryShare(256, 1, 4),
+    objectBytes: memoryShare(128, 2, 4),
     /** How often the leader replicates how far it has archived, and checks for new markers. */
     checkpointMs: fixed(60_000, "backup.intervalMs"),
     /** How often it lists the whole archive, and deletes what has expired. */

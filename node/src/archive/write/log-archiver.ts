@@ -1,7 +1,7 @@
 /**
- * Uploads applied entries as segments, in order. It reads them from the Raft log, so it holds one
- * segment in memory however long the bucket is down. Applied entries are committed, so an upload by
- * a deposed leader is only a duplicate.
+ * Uploads applied entries as segments, in order. It reads them from the Raft log, so it holds two
+ * segments in memory however long the bucket is down. Applied entries are committed, so an upload
+ * by a deposed leader is only a duplicate.
  */
 import type { RestorePoint } from "@kvcluster/protocol";
 import { ByteWriter } from "../../codec/index.ts";
@@ -22,8 +22,18 @@ import { pointOf } from "../periods.ts";
 import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
-/** A read keeps the writer thread from appending, so it must be short. */
-const READ_BYTES_MAX = 256 * 1024;
+/**
+ * Each read waits for a turn of the writer thread, so it must take more than a turn appends. But it
+ * also keeps that thread from appending, and each entry may need a system call.
+ */
+const READ_ENTRIES_MAX = 2 * 1024;
+
+/** The entries of a segment, its last index and its latest time. */
+interface ReadSegment {
+  readonly writer: ByteWriter;
+  readonly last: number;
+  readonly latestMs: number;
+}
 
 export interface LogEvents {
   /** Once it's false, a backlog is left to the next leader. */
@@ -93,8 +103,13 @@ export class LogArchiver {
     const hasMore = raft.lastIndex > state.appliedIndex;
     const goal = { ...state, openMs: hasMore ? 0 : Math.floor(this.#setup.runtime.wallMs()) };
     await this.#sampleState(goal);
+    let ahead: Promise<ReadSegment> | null = null;
     while (this.index < goal.appliedIndex) {
-      await this.#uploadSegment(goal);
+      const segment: ReadSegment = await (ahead ??
+        this.#readSegment(this.index, goal.appliedIndex));
+      const isTrimmed = segment.last === this.index;
+      ahead = isTrimmed ? null : this.#readSegment(segment.last, goal.appliedIndex);
+      await (isTrimmed ? this.#skipTrimmed(goal) : this.#uploadSegment(segment, goal));
       if (!this.#events.isLeader()) return;
     }
   }
@@ -120,10 +135,8 @@ export class LogArchiver {
     this.#events.onSample(sample);
   }
 
-  async #uploadSegment(goal: Goal): Promise<void> {
+  async #uploadSegment({ writer, last, latestMs }: ReadSegment, goal: Goal): Promise<void> {
     const { uploader, runtime } = this.#setup;
-    const { writer, last, latestMs } = await this.#readSegment(goal.appliedIndex);
-    if (last === this.index) return await this.#skipTrimmed(goal);
     // The state is known only at the goal.
     const state = last === goal.appliedIndex ? goal : null;
     // A time is restorable only if the next entry can't be of the same millisecond.
@@ -168,18 +181,22 @@ export class LogArchiver {
     this.index = goal.appliedIndex;
   }
 
-  async #readSegment(goalIndex: number) {
-    const { storage, options } = this.#setup;
-    const bytesMax = Math.min(READ_BYTES_MAX, options.objectBytes);
+  async #readSegment(after: number, goalIndex: number): Promise<ReadSegment> {
+    const {
+      storage,
+      options: { objectBytes },
+    } = this.#setup;
     let writer = new ByteWriter();
-    let [last, latestMs] = [this.index, 0];
-    while (last < goalIndex && writer.length < options.objectBytes) {
+    let [last, latestMs] = [after, 0];
+    // A further read isn't worth a turn if the segment is almost full.
+    while (last < goalIndex && writer.length < objectBytes * 0.75) {
+      const to = toLogIndex(Math.min(goalIndex, last + READ_ENTRIES_MAX));
       const entries = await new Promise<readonly Entry[]>((resolve) => {
-        storage.readEntries(toLogIndex(last + 1), toLogIndex(goalIndex), bytesMax, resolve);
+        storage.readEntries(toLogIndex(last + 1), to, objectBytes - writer.length, resolve);
       });
       if (entries.length === 0) break;
-      const isLarge = last === this.index && last + entries.length < goalIndex;
-      if (isLarge) writer = new ByteWriter(options.objectBytes + 2 * bytesMax);
+      const isLarge = last === after && last + entries.length < goalIndex;
+      if (isLarge) writer = new ByteWriter(Math.ceil(objectBytes * 1.125));
       for (const entry of entries) {
         writeEntry(writer, entry);
         const timeMs = timeOf(entry);
