@@ -30,7 +30,7 @@ export async function generateRecoveryKey(file: string): Promise<{ readonly reci
 
 /** Returns the public key of a file's first identity. Errors never quote the file. */
 export async function readRecipient(file: string): Promise<{ readonly recipient: string }> {
-  const [, identity = ""] = /^\s*(AGE-SECRET-KEY-1\w+)/m.exec(readFileSync(file, "utf8")) ?? [];
+  const [, identity = ""] = /^[ \t]*(AGE-SECRET-KEY-1\w+)/m.exec(readFileSync(file, "utf8")) ?? [];
   try {
     return { recipient: await identityToRecipient(identity) };
   } catch {
