@@ -6,7 +6,8 @@
  * name says otherwise (`paper`, `fuzz`). A file is in its suite's tier, except that
  * `*.long.test.ts` is always in the long tier.
  */
-import { existsSync } from "node:fs";
+import { existsSync, statfsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { whyNoPowerLoss } from "./power-loss.ts";
 
@@ -55,6 +56,17 @@ function whyNoNetworkNamespaces(): string | null {
 function whyNoArm64Emulation(): string | null {
   if (existsSync("/usr/aarch64-linux-gnu/lib")) return needs("buildah", "qemu-aarch64-static")();
   return "there are no libraries for arm64: install g++-aarch64-linux-gnu";
+}
+
+function whyNoSpace(gigabytes: number): string | null {
+  const { bavail, bsize } = statfsSync(tmpdir());
+  const free = Math.floor((bavail * bsize) / 1e9);
+  if (free >= gigabytes) return null;
+  return `it needs ${gigabytes} GB in ${tmpdir()}, which has ${free} GB free: set TMPDIR`;
+}
+
+function whyNoControlGroups(): string | null {
+  return process.getuid?.() === 0 ? null : "only root may limit the memory of a process";
 }
 
 /** In the order in which they start: slow suites first, so that none is left for the end. */
@@ -140,6 +152,29 @@ export const suites: readonly Suite[] = [
     isExclusive: true,
     fileMinutesMax: 40,
     findObstacle: needs("kube-apiserver"),
+  },
+  {
+    name: "large-store",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 240,
+    findObstacle: () =>
+      whyNoSpace(Math.ceil(Number(process.env["KEYS"] || 20_000_000) * 3.2e-6)) ??
+      whyNoControlGroups(),
+  },
+  {
+    name: "large-kubernetes",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 120,
+    findObstacle: () => whyNoSpace(10) ?? needs("go", "etcd", "kube-apiserver")(),
+  },
+  {
+    name: "soak",
+    tier: "test-long",
+    isExclusive: true,
+    fileMinutesMax: 150,
+    findObstacle: () => whyNoSpace(5) ?? whyNoControlGroups(),
   },
 ];
 

@@ -1,0 +1,37 @@
+/** What a process and its directory use of this machine. */
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { anonymousBytes, cpuSeconds } from "../../../bench/compare/running-system.ts";
+
+export interface ProcessUsage {
+  /** Memory that the kernel can't reclaim. */
+  readonly anonymousBytes: number;
+  /** Since the process started. */
+  readonly cpuSeconds: number;
+  readonly descriptors: number;
+}
+
+function nullIfGone(error: NodeJS.ErrnoException): null {
+  if (error.code === "ENOENT" || error.code === "ESRCH") return null;
+  throw error;
+}
+
+/** Returns null if the process has exited. */
+export function processUsage(pid: number): Promise<ProcessUsage | null> {
+  return readdir(`/proc/${pid}/fd`)
+    .then((open) => ({
+      anonymousBytes: anonymousBytes([pid])[0] ?? 0,
+      cpuSeconds: cpuSeconds([pid]),
+      descriptors: open.length,
+    }))
+    .catch(nullIfGone);
+}
+
+/** Allocated disk space, like `du`. Files may be deleted meanwhile. */
+export async function diskBytes(path: string): Promise<number> {
+  const stats = await stat(path).catch(nullIfGone);
+  if (!stats?.isDirectory()) return (stats?.blocks ?? 0) * 512;
+  const names = (await readdir(path).catch(nullIfGone)) ?? [];
+  const sizes = await Promise.all(names.map((name) => diskBytes(join(path, name))));
+  return sizes.reduce((sum, bytes) => sum + bytes, 0);
+}
