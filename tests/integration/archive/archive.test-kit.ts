@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFile, type PromiseWithChild } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -284,7 +285,7 @@ export async function contentsOf(client: KVStoreClient): Promise<Contents> {
 
 export async function wipe(node: TestNode): Promise<void> {
   await node.destroy();
-  rmSync(node.dataDir, { recursive: true, force: true });
+  await rm(node.dataDir, { recursive: true, force: true });
 }
 
 /** As the loss of a namespace does, this leaves the nodes blank, with a new key ring. */

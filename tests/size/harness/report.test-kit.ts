@@ -39,7 +39,9 @@ export function writeReport({ suite, variables, markdown, charts }: Report): str
     writeFileSync(join(directory, suite, `${name}.svg`), lineChart(chart));
     return `![${chart.title}](${suite}/${name}.svg)`;
   });
-  const set = variables.flatMap((name) => (process.env[name] ? `${name}=${process.env[name]}` : []));
+  const set = variables.flatMap((name) =>
+    process.env[name] ? `${name}=${process.env[name]}` : [],
+  );
   const command = ["make test-long", `SUITE=${suite}`, ...set, "WRITE=1"].join(" ");
   const day = new Date().toISOString().slice(0, 10);
   const source = `\`${command}\` at commit ${commit}, ${day}, on ${availableParallelism()} cores.`;

@@ -1,0 +1,69 @@
+/**
+ * An open loop of puts and gets all over the upper half of the keys, and lists of the lower half,
+ * which is deleted later. No key is put twice, so every acknowledged put must stay.
+ */
+import assert from "node:assert/strict";
+import type { KVStoreClient } from "@kvcluster/client";
+import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
+import { KEYS, keyOf, VALUE_BYTES } from "./dataset.test-kit.ts";
+
+export const PUTS_PER_SECOND = 100;
+/** A prime, so that its multiples reach every key once. */
+const STRIDE = 15_485_863;
+
+function keyOfPut(put: number): string {
+  return keyOf(KEYS / 2 + ((put * STRIDE) % (KEYS / 2)));
+}
+
+function valueOfPut(put: number): string {
+  return `${put % (KEYS / 2)}`.padEnd(VALUE_BYTES);
+}
+
+export class SteadyLoad {
+  readonly errors: string[] = [];
+  /** The numbers of the acknowledged puts, in the order of their responses. */
+  readonly acknowledged: number[] = [];
+  /** Their latencies in ms, counted from when each was due. */
+  readonly latencies: number[] = [];
+  readonly #pending = new Set<Promise<unknown>>();
+  #timer: NodeJS.Timeout | undefined;
+
+  start(client: KVStoreClient): void {
+    let [put, dueMs] = [0, performance.now()];
+    this.#timer = setInterval(() => {
+      for (; dueMs <= performance.now(); dueMs += 1000 / PUTS_PER_SECOND) {
+        this.#begin(client, put++, dueMs);
+      }
+    }, 5);
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all(this.#pending);
+  }
+
+  /** Reads the first `count` acknowledged puts back. */
+  async verify(client: KVStoreClient, count: number = this.acknowledged.length): Promise<void> {
+    await forEachAtMost(this.acknowledged.slice(0, count), 64, async (put) => {
+      assert.equal((await client.get(keyOfPut(put)))?.text(), valueOfPut(put), keyOfPut(put));
+    });
+  }
+
+  #begin(client: KVStoreClient, put: number, dueMs: number): void {
+    this.#track("put", async () => {
+      await client.put(keyOfPut(put), valueOfPut(put));
+      this.acknowledged.push(put);
+      this.latencies.push(performance.now() - dueMs);
+    });
+    this.#track("get", async () => assert.ok(await client.get(keyOfPut(put + KEYS / 4))));
+    if (put % (5 * PUTS_PER_SECOND) > 0) return;
+    this.#track("list", () => client.pages({ prefix: "data/" }).next());
+  }
+
+  #track(name: string, request: () => Promise<unknown>): void {
+    const pending = request()
+      .catch((error) => this.errors.push(`${name}: ${error}`))
+      .finally(() => this.#pending.delete(pending));
+    this.#pending.add(pending);
+  }
+}
