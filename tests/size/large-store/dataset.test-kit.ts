@@ -55,7 +55,7 @@ export async function putRate(cluster: TestCluster, keys: number, ms: number): P
   await send(cluster, 256, () => {
     if (performance.now() - startedMs > ms) return null;
     puts += 1;
-    return { kind: "put", key: keyOf(random.below(keys)), value };
+    return { kind: "put", key: keyOf(random.integer(0, keys - 1)), value };
   });
   return (1000 * puts) / (performance.now() - startedMs);
 }
