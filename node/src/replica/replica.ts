@@ -110,6 +110,7 @@ export class Replica implements ReplicaService {
       status: () => this.status(),
       // As a client's write: a large value takes its time.
       propose: (command) => this.propose(command, options.requestMaxMs),
+      archivedIndex: () => this.#archivedIndex(),
     });
     this.#intake = this.#createIntake();
   }
@@ -305,8 +306,7 @@ export class Replica implements ReplicaService {
       status: () => this.#loop.status,
       state: () => this.#applier.summary,
       oldestWriteMs: () => this.#loop.oldestWriteMs(),
-      archivedIndex: () =>
-        this.#setup.isArchived ? (this.settings.archive?.index ?? 0) : undefined,
+      archivedIndex: () => this.#archivedIndex(),
       snapshotInFlight: () => this.#sender.oldestIndex(),
       isInstalling: () => this.#receiver.installing,
       compacted: (at) => this.#loop.input({ type: "compacted", ...at }),
@@ -401,6 +401,10 @@ export class Replica implements ReplicaService {
     this.#agreement.follow(summary);
     for (const requests of this.#pending) requests.replaced(summary);
     this.#loop.inputFirst({ type: "snapshotInstalled", snapshot });
+  }
+
+  #archivedIndex(): number | undefined {
+    return this.#setup.isArchived ? (this.settings.archive?.index ?? 0) : undefined;
   }
 
   #offered(incoming: IncomingSnapshot): void {

@@ -7,7 +7,7 @@ import { readRing, rotate, sealWith, writeSecretly } from "../harness/key-ring.t
 import { startLoad, stopLoad, verify, verifyFinalState } from "../harness/load.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-const ENTRIES = 16_000;
+const ENTRIES = 64_000;
 const PER_BATCH = 125;
 const LARGE = "large".repeat(60_000);
 

@@ -82,7 +82,7 @@ test("a value that can't be decrypted is named until the leader has got past it"
         return value;
       },
     },
-    runtime: { monotonicMs: () => nowMs, wallMs: () => 0 },
+    runtime: { monotonicMs: () => nowMs, wallMs: () => 0, defer: () => undefined },
     storage: {
       excess: () => ({ removedRevision: 0 }),
       reader: { scan: async () => ({ type: "page", rows, more: false }) },
@@ -145,5 +145,38 @@ test("after a failure that took long, the leader rests as after a slow success",
   assert.deepEqual([0, 60, 5060].map(proposalsAt), [0, 1, 1]);
   fail(new ReplicaError("OUTCOME_UNKNOWN", "it may still be on its way"));
   await endOf(outcome);
-  assert.deepEqual([20_059, 20_060].map(proposalsAt), [1, 2]);
+  assert.deepEqual([19_909, 19_910].map(proposalsAt), [1, 2]);
+});
+
+test("fast commands follow each other at once, but don't outrun the archive", async () => {
+  let [proposals, archivedIndex] = [0, 1];
+  const record = { modRevision: toRevision(1), value: new Uint8Array(99) };
+  const page = { type: "page", rows: [{ key: Buffer.from("a"), record }], more: true };
+  const setup = {
+    options: LIMITS,
+    takesValues: () => proposals < 100,
+    keys: { ...noKeys, olderKeys: ["k1"], reseal: () => record.value },
+    runtime: { monotonicMs: () => 20 * proposals, wallMs: () => 0, defer: queueMicrotask },
+    storage: {
+      excess: () => ({ removedRevision: 0 }),
+      stats: () => ({ logBytes: 1900, logShare: 0.5 }),
+      reader: { scan: async () => page },
+    },
+  } as unknown as ReplicaSetup;
+  const reencryption = { ...DONE, next: new Uint8Array(0) };
+  const settings = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" }, reencryption };
+  const raft = statusWith({ role: "leader" });
+  const retirement = new KeyRetirement(setup, {
+    status: () => ({ raft, state: { ...summaryAt(9), settings }, ready: true }),
+    propose: async () => proposals++,
+    archivedIndex: () => archivedIndex,
+  });
+  const tick = async (): Promise<number> => {
+    retirement.tick();
+    await new Promise(setImmediate);
+    return proposals;
+  };
+  assert.deepEqual([await tick(), await tick()], [10, 10]);
+  archivedIndex += 10;
+  assert.equal(await tick(), 20);
 });

@@ -11,10 +11,14 @@ import type { ReplicaSetup, StateSummary } from "../ports.ts";
 /** One command has at most so many keys, and values of so many bytes, or a single larger one. */
 export const KEYS_MAX = 512;
 export const VALUE_BYTES_MAX: number = 128 * 1024;
-/** For each millisecond that a command takes, the leader waits this long before the next. */
+/** A command that takes no longer shows that disks, links and processors have time to spare. */
+const FAST_MS = 50;
+/** For each further millisecond, the leader waits this long before the next. */
 const REST_FACTOR = 3;
 /** After a failure, it waits for so long at least. */
 const RETRY_MS = 1000;
+/** The share of the log that may wait for the archive. If the log fills, the archive has a gap. */
+const UNARCHIVED_SHARE_MAX = 0.25;
 
 const NO_END = new Uint8Array(0);
 
@@ -62,6 +66,8 @@ export function nextStep(limits: Limits, facts: ReencryptionFacts): Reencryption
 export interface ReencryptionCore {
   status(): Pick<ReplicaStatus, "raft" | "state" | "ready">;
   propose(command: Command): Promise<unknown>;
+  /** Undefined without continuous backups. */
+  archivedIndex?(): number | undefined;
 }
 
 export class KeyRetirement {
@@ -73,6 +79,8 @@ export class KeyRetirement {
   #unreadable: UnreadableValue | null = null;
   /** The key that seals while this node leads, and since when it has known that. */
   #sealing = { key: "", sinceMs: 0 };
+  /** What was proposed since the archive last made progress. */
+  #unarchived = { after: 0, bytes: 0 };
 
   constructor(setup: ReplicaSetup, core: ReencryptionCore) {
     this.#setup = setup;
@@ -92,9 +100,20 @@ export class KeyRetirement {
     if (step.type !== "reencrypt") this.#unreadable = null;
     if (step.type === "retire" && !this.#setup.otherShards?.needOlderKeys()) keys.retireOlderKeys();
     if (step.type === "propose") this.#run(() => this.#core.propose(step.command));
-    if (step.type === "reencrypt" && this.#setup.takesValues()) {
-      this.#run(() => this.#reencrypt(step));
+    if (step.type === "reencrypt" && this.#setup.takesValues() && !this.#isAheadOfArchive()) {
+      this.#run(() => this.#reencrypt(step), { continues: true });
     }
+  }
+
+  /** Counts only this leader's own commands, so that the writes of clients can't stop it. */
+  #isAheadOfArchive(): boolean {
+    const archivedIndex = this.#core.archivedIndex?.();
+    if (archivedIndex === undefined) return false;
+    if (archivedIndex !== this.#unarchived.after) {
+      this.#unarchived = { after: archivedIndex, bytes: 0 };
+    }
+    const { logBytes, logShare = 0 } = this.#setup.storage.stats();
+    return this.#unarchived.bytes * logShare > UNARCHIVED_SHARE_MAX * logBytes;
   }
 
   #facts(nowMs: number): ReencryptionFacts {
@@ -113,14 +132,15 @@ export class KeyRetirement {
     };
   }
 
-  #run(work: () => Promise<unknown>): void {
+  #run(work: () => Promise<unknown>, { continues = false } = {}): void {
     const { runtime } = this.#setup;
     const startedMs = runtime.monotonicMs();
     // Also after a failure: a busy cluster is the most frequent reason.
     const ended = (restMsMin: number): void => {
       const endedMs = runtime.monotonicMs();
       this.#isBusy = false;
-      this.#nextAtMs = endedMs + Math.max(restMsMin, REST_FACTOR * (endedMs - startedMs));
+      this.#nextAtMs = endedMs + Math.max(restMsMin, REST_FACTOR * (endedMs - startedMs - FAST_MS));
+      if (continues) runtime.defer(() => this.tick());
     };
     this.#isBusy = true;
     // A step that fails is done again: the plan starts from the state. Errors with a code are
@@ -150,6 +170,7 @@ export class KeyRetirement {
     this.#unreadable = null;
     const last = page.rows.at(-1);
     const next = page.more && last !== undefined ? Uint8Array.of(...last.key, 0) : null;
+    for (const { key, value } of values) this.#unarchived.bytes += key.length + value.length;
     const done = { from, next, keys: page.rows.length };
     await this.#core.propose({ type: "reencrypt", startedAt, ...done, values });
   }
