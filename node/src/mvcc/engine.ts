@@ -42,6 +42,12 @@ export interface EngineIterator {
   /** Like `next`, but only returns the number of rows. */
   skip(rowsMax: number): number;
   /**
+   * Passes a few thousand deleted rows at most, and returns false if more of them follow. `next`
+   * blocks until it has passed them all, which takes seconds after a large delete. RocksDB can only
+   * pause with the native add-on, in a forward iterator with `sharesMemory`.
+   */
+  skipDeleted(): boolean;
+  /**
    * Continues at the first key at or after `target`. A reverse iterator continues at or before
    * `target`, which must be in its range.
    */
@@ -101,6 +107,8 @@ export interface Engine {
    * filling the write buffer.
    */
   flush(): void;
+  /** Asks for a flush in the background. It costs little, and the engine may ignore it. */
+  suggestFlush(): void;
   /** Estimated size on disk, in bytes. Cheap. */
   approximateBytes(): number;
   /** Nothing may be called afterwards. What was not synced may still be lost. */

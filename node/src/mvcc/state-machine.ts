@@ -75,6 +75,8 @@ export interface StateMachineOptions extends EffectsOptions {
    * A step takes a few milliseconds.
    */
   readonly valuesPerStep: number;
+  /** A compaction that removes this much history frees its disk space at once. */
+  readonly largeCompactionBytes: number;
   /** Maximum payload of a snapshot chunk. */
   readonly snapshotPayloadBytes: number;
 }
@@ -91,6 +93,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   historyAheadBytes: 1024 * 1024,
   prefetchKeysMax: 4096,
   valuesPerStep: 1024,
+  largeCompactionBytes: 32 * 1024 * 1024,
   snapshotPayloadBytes: PAYLOAD_BYTES_MAX,
   idempotency: IDEMPOTENCY_LIMITS,
   ...HISTORY_SEGMENT_DEFAULTS,
@@ -275,8 +278,13 @@ export class StateMachine {
   removeCompacted(): void {
     if (!this.isCompactionPending) return;
     const { valuesPerStep } = this.#options;
+    const { historyBytes } = this.#effects;
     removeCompacted(this.#engine, this.#effects, { valuesPerStep, keepFrom: this.#keepFrom });
     this.#hasUnsynced = true;
+    // Without further writes, the tombstones would stay in the write buffer and free nothing.
+    if (historyBytes - this.#effects.historyBytes >= this.#options.largeCompactionBytes) {
+      this.#engine.suggestFlush();
+    }
   }
 
   /** Counts what is under these prefixes from now on, and no others. */

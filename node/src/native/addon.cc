@@ -8,8 +8,10 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <atomic>
 #include <climits>
 #include <cstring>
+#include <future>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -23,6 +25,9 @@
 #ifdef WITH_ROCKSDB
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
+#include <sys/resource.h>
 #endif
 
 namespace {
@@ -224,17 +229,68 @@ std::vector<rocksdb::Slice> Unpack(Bytes packed) {
   return items;
 }
 
+long BlocksReadByThisThread() {
+  rusage usage{};
+  getrusage(RUSAGE_THREAD, &usage);
+  return usage.ru_inblock;
+}
+
+struct Lookups {
+  static constexpr size_t kThreadsMax = 8, kKeysPerThreadMin = 4;
+  // In the kernel's unit of 512 bytes: about one block of RocksDB for every other key.
+  static constexpr long kColdBlocksPerKey = 8;
+
+  const std::vector<rocksdb::Slice> keys;
+  std::vector<rocksdb::PinnableSlice> values{keys.size()};
+  std::vector<rocksdb::Status> statuses{keys.size()};
+
+  // MultiGet waits for the disk once for each file in turn. So if the previous batch came from the
+  // disk, several threads read this one. For cached keys, starting them would only cost time.
+  void Run(rocksdb::DB& db, const rocksdb::ReadOptions& options) {
+    thread_local bool was_cold = false;
+    size_t threads = std::min(kThreadsMax, keys.size() / kKeysPerThreadMin);
+    if (threads < 2) return void(RunHere(db, options));
+    long blocks_before = BlocksReadByThisThread();
+    long count = was_cold ? RunInParallel(db, options, threads) : RunHere(db, options);
+    was_cold = BlocksReadByThisThread() - blocks_before >= kColdBlocksPerKey * count;
+  }
+
+  // Both return the number of keys that the calling thread has read.
+  long RunHere(rocksdb::DB& db, const rocksdb::ReadOptions& options) {
+    db.MultiGet(options, db.DefaultColumnFamily(), keys.size(), keys.data(), values.data(),
+                statuses.data());
+    return keys.size();
+  }
+
+  long RunInParallel(rocksdb::DB& db, rocksdb::ReadOptions options, size_t threads) {
+    rocksdb::ManagedSnapshot snapshot(&db);
+    options.snapshot = snapshot.snapshot();
+    std::atomic<size_t> next = 0;
+    auto work = [&] {
+      long count = 0;
+      for (size_t at; (at = next++) < keys.size(); count++) {
+        statuses[at] = db.Get(options, db.DefaultColumnFamily(), keys[at], &values[at]);
+      }
+      return count;
+    };
+    // If no thread can be started, std::async defers the work instead.
+    std::vector<std::future<long>> others;
+    while (others.size() + 1 < threads) others.push_back(std::async(work));
+    long count = work();
+    for (auto& other : others) other.get();
+    return count;
+  }
+};
+
 napi_value GetMany(const Call& call) {
   rocksdb::DB& db = *DatabaseOf(call).db;
-  std::vector<rocksdb::Slice> keys = Unpack(call.Buffer(1));
   rocksdb::ReadOptions options;
   if (uint64_t ms = call.Number(2)) {
     options.deadline = std::chrono::microseconds(db.GetEnv()->NowMicros() + 1000 * ms);
   }
-  std::vector<rocksdb::PinnableSlice> values(keys.size());
-  std::vector<rocksdb::Status> statuses(keys.size());
-  db.MultiGet(options, db.DefaultColumnFamily(), keys.size(), keys.data(), values.data(),
-              statuses.data());
+  Lookups lookups{Unpack(call.Buffer(1))};
+  lookups.Run(db, options);
+  auto& [keys, values, statuses] = lookups;
   size_t count = 0, size = 0;
   for (; count < keys.size() && !statuses[count].IsTimedOut(); count++) {
     if (statuses[count].IsNotFound()) values[count].Reset();
@@ -253,6 +309,8 @@ napi_value GetMany(const Call& call) {
 
 struct Scan final : Closable {
   static constexpr napi_type_tag kTag = {0x6b76636c75737465, 2};
+  // Far more than RocksDB skips of one key before it seeks, so a pause is always at a later key.
+  static constexpr uint64_t kSkipsPerStep = 512;
   std::string end;
   rocksdb::Slice bound;
   // Valid while there's an iterator.
@@ -277,10 +335,26 @@ struct Scan final : Closable {
     return *iterator;
   }
 
-  // Returns false at the end.
-  bool Advance() {
-    if (is_row_returned) Rows().Next();
-    is_row_returned = Rows().Valid();
+  // Moves towards the next row. Returns false if it has paused among tombstones.
+  bool Step() {
+    if (std::exchange(is_row_returned, false)) {
+      Rows().Next();
+    } else if (IsPaused()) {
+      std::string key;
+      Check(iterator->GetProperty("rocksdb.iterator.internal-key", &key));
+      iterator->Seek(key);
+    }
+    return !IsPaused();
+  }
+
+  bool IsPaused() const { return !Rows().Valid() && iterator->status().IsIncomplete(); }
+
+  // Returns false at the end, or at a pause unless the batch needs its first row.
+  bool Advance(bool is_first) {
+    while (!Step()) {
+      if (!is_first) return false;
+    }
+    is_row_returned = iterator->Valid();
     if (!is_row_returned) Check(iterator->status());
     return is_row_returned;
   }
@@ -293,6 +367,7 @@ napi_value OpenScan(const Call& call) {
   rocksdb::ReadOptions options;
   options.iterate_upper_bound = &scan->bound;
   options.fill_cache = call.Number(2) != 0;
+  options.max_skippable_internal_keys = Scan::kSkipsPerStep;
   options.background_purge_on_iterator_cleanup = true;
   scan->database = &DatabaseOf(call);
   scan->iterator.reset(scan->database->db->NewIterator(options));
@@ -316,7 +391,7 @@ napi_value ReadScan(const Call& call) {
   size_t rows_max = call.Number(1), bytes_max = call.Number(2);
   std::string packed;
   for (size_t count = 0; count < rows_max && packed.size() <= bytes_max; count++) {
-    if (!scan.Advance()) break;
+    if (!scan.Advance(count == 0)) break;
     for (const rocksdb::Slice& item : {rows.key(), rows.value()}) {
       Length length = item.size();
       packed.append(reinterpret_cast<char*>(&length), sizeof length).append(item.ToStringView());
@@ -331,8 +406,16 @@ napi_value ReadScan(const Call& call) {
 napi_value SkipScan(const Call& call) {
   Scan& scan = call.Unwrap<Scan>(0);
   uint32_t count = 0, rows_max = call.Number(1);
-  while (count < rows_max && scan.Advance()) count++;
+  while (count < rows_max && scan.Advance(count == 0)) count++;
   return call.NewNumber(count);
+}
+
+napi_value SkipDeleted(const Call& call) {
+  constexpr int kStepsMax = 16;
+  Scan& scan = call.Unwrap<Scan>(0);
+  int steps = 0;
+  while (steps < kStepsMax && !scan.Step()) steps++;
+  return call.NewBoolean(steps < kStepsMax);
 }
 
 napi_value CloseScan(const Call& call) {
@@ -350,11 +433,23 @@ napi_value Write(const Call& call) {
   return nullptr;
 }
 
+napi_value StartFlush(const Call& call) {
+  rocksdb::FlushOptions options;
+  options.wait = false;
+  options.allow_write_stall = true;
+  Check(DatabaseOf(call).db->Flush(options));
+  return nullptr;
+}
+
 napi_value Reopen(const Call& call) {
   Database* database = &DatabaseOf(call);
   rocksdb::Options options;
   Check(rocksdb::GetOptionsFromString(database->db->GetOptions(),
                                       ToSlice(call.Buffer(1)).ToString(), &options));
+  // Tombstones are small, so RocksDB would leave them above the rows that they delete for long.
+  constexpr size_t kWindowRows = 32768, kTombstonesInWindow = 16384;
+  options.table_properties_collector_factories.push_back(
+      rocksdb::NewCompactOnDeletionCollectorFactory(kWindowRows, kTombstonesInWindow));
   Check(std::exchange(database->db, nullptr)->Close());
   rocksdb::DB* db = nullptr;
   Check(rocksdb::DB::Open(options, database->location, &db));
@@ -365,7 +460,7 @@ napi_value Reopen(const Call& call) {
 #endif
 
 // Must match `INTERFACE_VERSION` in addon.ts.
-constexpr uint32_t kInterfaceVersion = 1;
+constexpr uint32_t kInterfaceVersion = 2;
 
 }  // namespace
 
@@ -383,8 +478,10 @@ NAPI_MODULE_INIT() {
       Export<SeekScan>("seekScan"),
       Export<ReadScan>("readScan"),
       Export<SkipScan>("skipScan"),
+      Export<SkipDeleted>("skipDeleted"),
       Export<CloseScan>("closeScan"),
       Export<Write>("write"),
+      Export<StartFlush>("startFlush"),
       Export<Reopen>("reopen"),
 #endif
   };

@@ -5,7 +5,7 @@
 import module from "node:module";
 
 /** Raise it with any change of the functions, so that an older build is ignored. */
-const INTERFACE_VERSION = 1;
+const INTERFACE_VERSION = 2;
 
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
@@ -35,9 +35,13 @@ export interface StorageAddon {
   readScan(scan: Scan, rowsMax: number, bytesMax: number): Buffer;
   /** Skips up to `rowsMax` rows, and returns their number. */
   skipScan(scan: Scan, rowsMax: number): number;
+  /** See `EngineIterator.skipDeleted`. */
+  skipDeleted(scan: Scan): boolean;
   closeScan(scan: Scan): void;
   /** Writes a batch in RocksDB's own format. */
   write(database: bigint, batch: Uint8Array, syncs: 0 | 1): void;
+  /** Flushes the memtables in the background. */
+  startFlush(database: bigint): void;
   /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */
   reopen(database: bigint, options: Uint8Array): void;
 }

@@ -103,8 +103,8 @@ export interface StateReader {
   idempotencyRecord(number: number): IdempotencyRecord | undefined;
   /** About `max` idempotency records from a number on. Synchronous. */
   idempotencyRecords(from: number, max: number): RecordPage;
-  /** The first `max` keys of a range, without reading their large values. Synchronous. */
-  sizes(range: KeyRange, max: number): readonly KeySize[];
+  /** The first `max` keys of a range, without reading their large values. */
+  sizes(range: KeyRange, max: number): Promise<readonly KeySize[]>;
   /** Unlike the driver's summary, this is never older than an earlier read. Synchronous. */
   position(): ShardPosition;
 }

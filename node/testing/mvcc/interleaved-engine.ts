@@ -41,6 +41,7 @@ export class InterleavedEngine implements Engine {
       skip(rowsMax) {
         return this.next(rowsMax).length;
       },
+      skipDeleted: () => rows.skipDeleted(),
       seek: (target: Uint8Array): void => {
         this.seeks += 1;
         rows.seek(target);
@@ -67,6 +68,10 @@ export class InterleavedEngine implements Engine {
 
   flush(): void {
     this.#engine.flush();
+  }
+
+  suggestFlush(): void {
+    this.#engine.suggestFlush();
   }
 
   approximateBytes(): number {

@@ -144,6 +144,10 @@ export class MemoryEngine implements Engine {
     // Nothing is in files.
   }
 
+  suggestFlush(): void {
+    this.flush();
+  }
+
   approximateBytes(): number {
     // Counting bytes would cost a walk; rows are what a simulation's limits are about.
     return this.#tree.size;
@@ -255,6 +259,10 @@ class MemoryIterator implements EngineIterator {
 
   skip(rowsMax: number): number {
     return this.next(rowsMax).length;
+  }
+
+  skipDeleted(): boolean {
+    return true;
   }
 
   seek(target: Uint8Array): void {

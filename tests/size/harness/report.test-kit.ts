@@ -11,6 +11,7 @@ const REPORTS = join(import.meta.dirname, "../../../docs/reports");
 const [BEGIN, END] = ["<!-- begin measurements -->", "<!-- end measurements -->"];
 /** Read at the start, because a run takes hours. */
 const commit = commitMeasured();
+const directory = writesReports ? REPORTS : mkdtempSync(join(tmpdir(), "kvcluster-report-"));
 
 export interface Report {
   /** The suite, and the name of its page. */
@@ -32,7 +33,6 @@ export function writeReport({ suite, variables, markdown, charts }: Report): str
   const page = readFileSync(join(REPORTS, `${suite}.md`), "utf8");
   const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)];
   assert.ok(from !== -1 && to > from, `${suite}.md needs ${BEGIN} and ${END}`);
-  const directory = writesReports ? REPORTS : mkdtempSync(join(tmpdir(), "kvcluster-report-"));
   rmSync(join(directory, suite), { recursive: true, force: true });
   mkdirSync(join(directory, suite));
   const images = Object.entries(charts).map(([name, chart]) => {

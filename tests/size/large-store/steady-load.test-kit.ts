@@ -8,6 +8,8 @@ import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import { KEYS, keyOf, VALUE_BYTES } from "./dataset.test-kit.ts";
 
 export const PUTS_PER_SECOND = 100;
+/** Requests that arrive together are batched, which leaves more CPU time for the steps. */
+const BURST = 20;
 /** A prime, so that its multiples reach every key once. */
 const STRIDE = 15_485_863;
 
@@ -31,8 +33,8 @@ export class SteadyLoad {
   start(client: KVStoreClient): void {
     let [put, dueMs] = [0, performance.now()];
     this.#timer = setInterval(() => {
-      for (; dueMs <= performance.now(); dueMs += 1000 / PUTS_PER_SECOND) {
-        this.#begin(client, put++, dueMs);
+      for (; dueMs <= performance.now(); dueMs += (1000 * BURST) / PUTS_PER_SECOND) {
+        for (let n = 0; n < BURST; n += 1) this.#begin(client, put++, dueMs);
       }
     }, 5);
   }

@@ -49,6 +49,7 @@ export class CurrentCursor implements RowSource {
 
   next(): Step {
     if (this.#at >= this.#batch.length) {
+      if (!this.#rows.skipDeleted()) return undefined;
       this.#batch = this.#rows.next(this.#batchRows);
       this.#batchRows = Math.min(2 * this.#batchRows, this.#rowsMax);
       this.#at = 0;

@@ -8,13 +8,15 @@ import {
   currentRange,
   eventKey,
   historyRange,
+  type KeyRange,
   type Revision,
   TAG_EVENT,
   TAG_HISTORY,
   tagRange,
   toRevision,
+  valueBytes,
 } from "../../kv/index.ts";
-import type { KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
+import type { KeySize, KeyValue, ScanRequest, ScanResult } from "../../replica/index.ts";
 import { HistoryCursor } from "../history/cursor.ts";
 import type { Change } from "../history/past-versions.ts";
 import { historySegmentsAfter } from "../history/segments.ts";
@@ -98,6 +100,25 @@ export class RangeScanner {
     return count === null ? await this.#scanPage(request) : { ...page, count };
   }
 
+  /** See `StateReader.sizes`. */
+  async sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {
+    const { rows, stats } = this.#openCurrent(range, []);
+    try {
+      const bounds = { revision: stats.revision, rowsMax: max };
+      const cursor = new CurrentCursor(this.#views.engine.path, rows, bounds);
+      const sizes: KeySize[] = [];
+      while (sizes.length < max) {
+        const row = cursor.next();
+        if (row === null) break;
+        if (row === undefined) await this.#endSlice();
+        else sizes.push({ key: row.key, bytes: row.key.length + valueBytes(row.record) });
+      }
+      return sizes;
+    } finally {
+      rows.close();
+    }
+  }
+
   get #isPurged(): boolean {
     return Number.isFinite(this.#ceiling);
   }
@@ -148,7 +169,7 @@ export class RangeScanner {
     }
   }
 
-  #openCurrent({ start, end }: ScanRequest, opened: Opened): View {
+  #openCurrent({ start, end }: KeyRange, opened: Opened): View {
     return this.#views.open({ ...currentRange(start, end), sharesMemory: true }, opened);
   }
 
@@ -194,6 +215,7 @@ export class RangeScanner {
       if (changes === null) return null;
       let keys = 0 - growthOf(changes);
       while (keys < request.countMax) {
+        while (!rows.skipDeleted()) await this.#endSlice();
         const skipped = rows.skip(SKIPS_PER_ROW * this.#options.rowsPerSlice);
         if (skipped === 0) return keys;
         keys += skipped;

@@ -8,7 +8,6 @@
 
 import {
   currentKey,
-  currentRange,
   decodeEventBlock,
   decodeEventKey,
   decodeLease,
@@ -39,7 +38,6 @@ import {
   TAG_LEASE,
   tagRange,
   toRevision,
-  valueBytes,
 } from "../../kv/index.ts";
 import type {
   EventsResult,
@@ -59,13 +57,7 @@ import type { PastPoint } from "../history/past-versions.ts";
 import { STATS_KEY } from "../meta.ts";
 import { RangeScanner, READER_DEFAULTS, type ReaderOptions } from "./range-scanner.ts";
 import { type FencedRead, ReadFence } from "./read-fence.ts";
-import {
-  attachValues,
-  countWithin,
-  currentRecords,
-  READ_MS_MAX,
-  type StoredRow,
-} from "./records.ts";
+import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
 /** Maximum size of the values that one `getMany` returns. */
@@ -206,13 +198,9 @@ export class EngineReader implements StateReader {
     return { records, next, more: blocks.length > blocksMax };
   }
 
-  sizes({ start, end }: KeyRange, max: number): readonly KeySize[] {
+  async sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {
     this.#assertOpen();
-    const sizes: KeySize[] = [];
-    for (const { key, record } of currentRecords(this.#engine, currentRange(start, end), max)) {
-      if (sizes.push({ key, bytes: key.length + valueBytes(record) }) === max) break;
-    }
-    return sizes;
+    return await this.#track(this.#scanner("visible", Number.POSITIVE_INFINITY).sizes(range, max));
   }
 
   position(): ShardPosition {
@@ -223,11 +211,18 @@ export class EngineReader implements StateReader {
   /** @throws StorageError CORRUPT, IO; CLOSED when that happened meanwhile */
   async scan(request: ScanRequest): Promise<ScanResult> {
     this.#assertOpen();
-    const views = this.#views[request.window ?? "visible"];
-    const assertOpen = (): void => this.#assertOpen();
-    const scan = this.#fence.scan(request, (ceiling) =>
-      new RangeScanner(views, this.#options, { assertOpen, ceiling }).scan(request),
+    const { window = "visible" } = request;
+    return await this.#track(
+      this.#fence.scan(request, (ceiling) => this.#scanner(window, ceiling).scan(request)),
     );
+  }
+
+  #scanner(window: HistoryWindow, ceiling: number): RangeScanner {
+    const assertOpen = (): void => this.#assertOpen();
+    return new RangeScanner(this.#views[window], this.#options, { assertOpen, ceiling });
+  }
+
+  async #track<T>(scan: Promise<T>): Promise<T> {
     this.#scans.add(scan);
     try {
       return await scan;

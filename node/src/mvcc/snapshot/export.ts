@@ -48,21 +48,17 @@ export interface ExportedRows {
   close(): void;
 }
 
-function iterateAll(engine: Engine, batchBytesMax: number, sharesMemory = false): EngineIterator {
+function iterateAll(engine: Engine, batchBytesMax: number): EngineIterator {
   return engine.iterate({
     start: Uint8Array.of(TAG_META),
     end: Uint8Array.of(TAG_END),
     batchBytesMax,
-    sharesMemory,
+    sharesMemory: true,
   });
 }
 
-export function allRows(
-  engine: Engine,
-  batchBytesMax: number,
-  sharesMemory: boolean = false,
-): ExportedRows {
-  const rows = iterateAll(engine, batchBytesMax, sharesMemory);
+export function allRows(engine: Engine, batchBytesMax: number): ExportedRows {
+  const rows = iterateAll(engine, batchBytesMax);
   return {
     next: () => {
       const batch = rows.next(ROWS_MAX);
@@ -92,7 +88,7 @@ export class RowsWithoutHistory implements ExportedRows {
     if (batch.length === 0) return null;
     const kept: EngineRow[] = [];
     for (const row of batch) {
-      const [tag = 0] = row.key;
+      const tag = row.key[0] ?? 0;
       if (HISTORY_TAGS.includes(tag)) {
         this.#rows.seek(tagRange(tag).end);
         return tag === TAG_EVENT ? [...kept, emptyEventBlock(this.#revision)] : kept;
@@ -222,19 +218,23 @@ export class SnapshotExport {
       if (this.#waitingBytes >= this.#payloadBytesMax) break;
       const rows = this.#rows.next();
       if (rows === null) return true;
-      for (const row of rows) this.#take(row);
+      this.#take(rows);
     }
     return false;
   }
 
-  #take(row: EngineRow): void {
-    const lengths = new Uint8Array(LENGTHS_BYTES);
+  #take(rows: readonly EngineRow[]): void {
+    const lengths = new Uint8Array(LENGTHS_BYTES * rows.length);
     const view = new DataView(lengths.buffer);
-    view.setUint32(0, row.key.length);
-    view.setUint32(4, row.value.length);
-    this.#waiting.push(lengths, row.key, row.value);
-    this.#waitingBytes += LENGTHS_BYTES + row.key.length + row.value.length;
-    this.#rowCount += 1;
+    let at = 0;
+    for (const { key, value } of rows) {
+      view.setUint32(at, key.length);
+      view.setUint32(at + 4, value.length);
+      this.#waiting.push(lengths.subarray(at, at + LENGTHS_BYTES), key, value);
+      this.#waitingBytes += LENGTHS_BYTES + key.length + value.length;
+      at += LENGTHS_BYTES;
+    }
+    this.#rowCount += rows.length;
   }
 
   #chunk(kind: ChunkKind, payload: Uint8Array): Uint8Array {

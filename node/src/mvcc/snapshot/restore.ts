@@ -36,7 +36,7 @@ export async function checkState(
   onValue: (key: Uint8Array, sealed: Uint8Array) => void,
 ): Promise<StateSummary> {
   const { summary } = StateMachine.open(engine);
-  const rows = allRows(engine, ITERATOR_BATCH_BYTES_MAX, true);
+  const rows = allRows(engine, ITERATOR_BATCH_BYTES_MAX);
   let keys = 0;
   try {
     for (let batch = rows.next(); batch !== null; batch = rows.next()) {

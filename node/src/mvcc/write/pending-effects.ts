@@ -469,6 +469,10 @@ export class PendingEffects implements StateView, EffectSink {
     return { revision: this.revision, compactRevision: this.stats.retainedRevision };
   }
 
+  get historyBytes(): number {
+    return this.#segment.sizes.bytes;
+  }
+
   /** See `HistorySizes`. */
   historyBeyond(bytesMax: number): number {
     return this.#segment.sizes.revisionBeyond(bytesMax, this.stats.revision);

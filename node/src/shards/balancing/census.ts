@@ -64,7 +64,7 @@ export class CensusTaker {
         const startedMs = runtime.monotonicMs();
         const range = { start: fromBound(start), end: fromBound(region.end) };
         const sizes =
-          start < region.end ? this.#setup.driver().reader.sizes(range, KEYS_PER_STEP) : [];
+          start < region.end ? await this.#setup.driver().reader.sizes(range, KEYS_PER_STEP) : [];
         for (const { key, bytes } of sizes) chunks.add(toBound(key), bytes);
         start = keyInterval(toBound(sizes.at(-1)?.key ?? range.start)).end;
         count = sizes.length;

@@ -11,6 +11,7 @@ export interface RawIterator {
   /** Returns keys and values in turn. */
   next(rowsMax: number): Items;
   skip(rowsMax: number): number;
+  skipDeleted(): boolean;
   seek(target: Uint8Array): void;
   close(): void;
 }
@@ -72,6 +73,7 @@ function iterateByRow(context: DatabaseContext, range: EngineRange): RawIterator
     skip(rowsMax) {
       return this.next(rowsMax).length / 2;
     },
+    skipDeleted: () => true,
     seek(target) {
       binding.iterator_seek(iterator, target);
       isFinished = false;
@@ -93,6 +95,7 @@ function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange)
   return {
     next: (rowsMax) => unpack(native.readScan(scan, rowsMax, batchBytesMax)),
     skip: (rowsMax) => native.skipScan(scan, rowsMax),
+    skipDeleted: () => native.skipDeleted(scan),
     seek: (target) => native.seekScan(scan, target),
     close: () => native.closeScan(scan),
   };

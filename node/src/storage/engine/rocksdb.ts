@@ -123,6 +123,10 @@ function tune(context: DatabaseContext, options: RocksOptions): number {
     `max_bytes_for_level_base=${Math.floor(memtableBytes / scale)}`,
     // Most tags only grow at their end. A file with one tag then moves down without a rewrite.
     "sst_partitioner_factory={id=SstPartitionerFixedPrefixFactory;length=1}",
+    // Makes the indexes far smaller. Unless they fit in the cache, every lookup reads one.
+    "block_based_table_factory={index_block_restart_interval=16}",
+    // By default, the list of all changes to the files grows to 1 GiB, and a restart reads it.
+    `max_manifest_file_size=${memtableBytes}`,
   ];
   addon.storage.reopen(binding.db_get_handle(context), Buffer.from(settings.join(";")));
   return scale * memtableBytes;
@@ -258,6 +262,15 @@ export class RocksEngine implements Engine {
     }
   }
 
+  suggestFlush(): void {
+    this.#writableLog();
+    try {
+      addon.storage?.startFlush(this.handle);
+    } catch (cause) {
+      throw toStorageError(this.path, "start a flush", cause);
+    }
+  }
+
   approximateBytes(): number {
     this.#assertOpen();
     const files = Number(binding.db_get_property(this.#context, "rocksdb.total-sst-files-size"));
@@ -316,6 +329,10 @@ class RocksIterator implements EngineIterator {
 
   skip(rowsMax: number): number {
     return this.#read((raw) => raw.skip(rowsMax));
+  }
+
+  skipDeleted(): boolean {
+    return this.#read((raw) => raw.skipDeleted());
   }
 
   #read<T>(read: (raw: RawIterator) => T): T {

@@ -71,19 +71,23 @@ export class CurrentReader implements StateReader {
     return this.#read((reader) => reader.idempotencyRecords(from, max));
   }
 
-  sizes(range: KeyRange, max: number): readonly KeySize[] {
-    return this.#read((reader) => reader.sizes(range, max));
+  sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {
+    return this.#scan((reader) => reader.sizes(range, max));
   }
 
   position(): ShardPosition {
     return this.#read((reader) => reader.position());
   }
 
-  async scan(request: ScanRequest): Promise<ScanResult> {
+  scan(request: ScanRequest): Promise<ScanResult> {
+    return this.#scan((reader) => reader.scan(request));
+  }
+
+  async #scan<T>(scan: (reader: StateReader) => Promise<T>): Promise<T> {
     const source = this.#current;
     source.scans += 1;
     try {
-      return await source.reader.scan(request);
+      return await scan(source.reader);
     } catch (error) {
       throw this.#reported(error);
     } finally {
