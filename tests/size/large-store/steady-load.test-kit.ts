@@ -44,9 +44,9 @@ export class SteadyLoad {
     await Promise.all(this.#pending);
   }
 
-  /** Reads the first `count` acknowledged puts back. */
-  async verify(client: KVStoreClient, count: number = this.acknowledged.length): Promise<void> {
-    await forEachAtMost(this.acknowledged.slice(0, count), 64, async (put) => {
+  /** Reads the acknowledged puts back, or some of them. */
+  async verify(client: KVStoreClient, puts: readonly number[] = this.acknowledged): Promise<void> {
+    await forEachAtMost(puts, 128, async (put) => {
       assert.equal((await client.get(keyOfPut(put)))?.text(), valueOfPut(put), keyOfPut(put));
     });
   }

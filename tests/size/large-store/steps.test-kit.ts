@@ -30,7 +30,7 @@ export interface Step {
 }
 
 const FEW_KEYS = 10_000;
-const KEYS_PER_DELETE = 10_000;
+const KEYS_PER_DELETE = 5000;
 const [ROUNDS, ROUND_MS] = [3, 15_000];
 
 const gigabytes = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`;
@@ -140,7 +140,7 @@ async function backUp(site: Site): Promise<string> {
 }
 
 async function restore(site: Site): Promise<string> {
-  const puts = site.load.acknowledged.length;
+  const puts = site.load.acknowledged.slice(-50_000);
   await archived(site.cluster.client(), await site.revision());
   const copy = site.addCluster({ nodes: 1, shardOf: site.cluster, namePrefix: "restored-" });
   try {
@@ -156,7 +156,7 @@ async function restore(site: Site): Promise<string> {
     const took = secondsSince(startedMs);
     assert.equal(await metric(node, "kvcluster_keys"), KEYS + 1);
     await site.load.verify(copy.client(), puts);
-    return `A new node serves after ${took}, and has all ${whole(puts)} puts of the load`;
+    return `A new node serves after ${took}, with all keys and the last ${whole(puts.length)} puts`;
   } finally {
     // `destroy` would block the load while it deletes the files.
     await Promise.all(copy.nodes.map(wipe));

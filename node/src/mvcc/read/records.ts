@@ -23,7 +23,7 @@ export function* currentRecords(
   range: KeyRange,
   rowsMax: number,
 ): Generator<StoredRow, void> {
-  const rows = engine.iterate(range);
+  const rows = engine.iterate({ ...range, sharesMemory: true });
   try {
     for (let batch = rows.next(rowsMax); batch.length > 0; batch = rows.next(rowsMax)) {
       for (const { key, value } of batch) {
