@@ -18,10 +18,12 @@ jobs:
       fail-fast: false
       matrix:
         # Every suite of scripts/suites.ts, except for what needs the lab (tests/kubernetes/e2e/README.md):
-        # e2e-full, and the whole Kubernetes of kubernetes-on-kvcluster.
+        # e2e-full, and the whole Kubernetes of kubernetes-on-kvcluster. large-store needs a larger disk.
         suite:
           - unit paper golden auth-matrix smoke
           - simulation
+          - soak
+          - large-kubernetes
           - operator
           - operator-process
           - fuzz
@@ -52,7 +54,7 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           test-tools: "true"
-      - if: matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem'
+      - if: matrix.suite == 'large-kubernetes' || matrix.suite == 'conformance' || matrix.suite == 'ordinary-clients' || matrix.suite == 'ecosystem'
         uses: actions/setup-go@v6
         with:
           go-version: stable

@@ -106,6 +106,10 @@ export class ApiServer implements Disposable {
     this.#child.kill("SIGKILL");
   }
 
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
   log(): string {
     return readFileSync(this.#logFile, "utf8").split("\n").slice(-20).join("\n");
   }

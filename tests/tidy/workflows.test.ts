@@ -5,13 +5,13 @@ import { parse } from "yaml";
 import { suites } from "../../scripts/suites.ts";
 import { readText } from "./source-files.test-kit.ts";
 
-/** GitHub's runners don't have the lab. */
-const NEEDS_LAB = "e2e-full";
+/** GitHub's runners don't have the lab, or enough disk space. */
+const LEFT_OUT = ["e2e-full", "large-store"];
 
 test("the nightly workflow runs every suite", () => {
   const { jobs } = parse(readText(".github/workflows/nightly.yml"));
   const matrix: readonly string[] = jobs["test-long"].strategy.matrix.suite;
   const listed = matrix.flatMap((words) => words.split(" ")).map((word) => word.split("/")[0]);
-  const expected = suites.filter(({ name, tier }) => tier !== "check" && name !== NEEDS_LAB);
+  const expected = suites.filter(({ name, tier }) => tier !== "check" && !LEFT_OUT.includes(name));
   assert.deepEqual(listed.sort(), expected.map(({ name }) => name).sort());
 });
