@@ -716,7 +716,7 @@ spec:
                   default:
                     requests:
                       cpu: 100m
-                      memory: 256Mi
+                      memory: 512Mi
                   x-kubernetes-validations:
                     - rule: "!has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits) ||
                         !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k]))
@@ -2080,7 +2080,7 @@ spec:
                 resources:
                   requests:
                     cpu: 100m
-                    memory: 256Mi
+                    memory: 512Mi
                 auth:
                   serviceAccountTokens: true
                   audiences: []

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 2891c4c762f173eb30548323193aaaed
+# chart 7053207776dd7309cbacf28d5588113d
 ---
 apiVersion: v1
 kind: Namespace
@@ -933,7 +933,7 @@ spec:
                   default:
                     requests:
                       cpu: 100m
-                      memory: 256Mi
+                      memory: 512Mi
                   x-kubernetes-validations:
                     - rule: "!has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits) || !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k])) || quantity(string(self.requests[k])).compareTo(quantity(string(self.limits[k]))) <= 0)"
                       message: "a request is above its limit: raise the limit or lower the request"
@@ -2204,7 +2204,7 @@ spec:
                 resources:
                   requests:
                     cpu: 100m
-                    memory: 256Mi
+                    memory: 512Mi
                 auth:
                   serviceAccountTokens: true
                   audiences: []

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 2891c4c762f173eb30548323193aaaed
+# chart 7053207776dd7309cbacf28d5588113d
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

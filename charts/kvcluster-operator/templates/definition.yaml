@@ -667,7 +667,7 @@ spec:
                   default:
                     requests:
                       cpu: 100m
-                      memory: 256Mi
+                      memory: 512Mi
                   x-kubernetes-validations:
                     - rule: "!has(self.requests) || !has(self.limits) || self.requests.all(k, !(k in self.limits) || !isQuantity(string(self.requests[k])) || !isQuantity(string(self.limits[k])) || quantity(string(self.requests[k])).compareTo(quantity(string(self.limits[k]))) <= 0)"
                       message: "a request is above its limit: raise the limit or lower the request"
@@ -1938,7 +1938,7 @@ spec:
                 resources:
                   requests:
                     cpu: 100m
-                    memory: 256Mi
+                    memory: 512Mi
                 auth:
                   serviceAccountTokens: true
                   audiences: []

@@ -374,6 +374,15 @@ export const scenarios: readonly Scenario[] = [
     firesAt: 33,
   },
   {
+    alert: "KVClusterVolumeTooSmall",
+    ill: {
+      [of("kvcluster_disk_free_bytes", "store-1")]: steady(4.5e9),
+      [of("kvcluster_db_size_bytes", "store-1")]: steady(5e9),
+    },
+    quietAt: 29,
+    firesAt: 32,
+  },
+  {
     alert: "KVClusterDiskAlmostFull",
     ill: { [of("kvcluster_disk_free_bytes", "store-1")]: steady(0.9e9) },
     quietAt: 4,

@@ -168,6 +168,16 @@ function diskAlerts(cluster: KVCluster): Alert[] {
         "will be used up within 24 hours.",
     },
     {
+      name: "KVClusterVolumeTooSmall",
+      severity: "warning",
+      expression: `${free} < ${of("kvcluster_db_size_bytes")}`,
+      after: "30m",
+      summary: `The volume of {{ $labels.pod }} of ${title} has no space for a snapshot.`,
+      description:
+        "{{ $value | humanize1024 }}B is free, which is less than the state takes. If the member " +
+        "falls behind the log, it can't catch up.",
+    },
+    {
       name: "KVClusterDiskAlmostFull",
       severity: "critical",
       expression: `${share} < 0.1`,
