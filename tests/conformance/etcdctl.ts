@@ -7,11 +7,12 @@ import { startEtcd } from "../integration/etcd/etcd-server.test-kit.ts";
 import type { Result } from "./go-tests.ts";
 import { endpointsOf, formOne, tokenFor } from "./stores.ts";
 
-const readme = readFileSync(join(import.meta.dirname, "../../README.md"), "utf8");
+const page = readFileSync(join(import.meta.dirname, "../../docs/etcd.md"), "utf8");
+const [introduction = ""] = page.split("\n## ");
 
 /** In order. `$LEASE` is the lease that was granted last. */
 const commands: readonly string[] = [
-  ...(readme.match(/^(printf .*)?etcdctl [^#\n]*/gm) ?? []).map((line) => line.trim()),
+  ...(introduction.match(/^(printf .*)?etcdctl [^#\n]*/gm) ?? []).map((line) => line.trim()),
   ...[
     "put a 3",
     "put b 2",

@@ -59,7 +59,7 @@ which KVCluster doesn't have.`,
     title: "The output of etcdctl",
     about: `Each command must have the same output and exit status as against a real etcd. The
 comparison ignores IDs, terms, addresses, durations, the client's log, and the values in the status
-table. The first commands are those of the README.`,
+table. The first commands are those of [Clients of etcd](../etcd.md).`,
     run: compareEtcdctl,
   },
   {
