@@ -11,6 +11,7 @@ import {
   reject,
   startBackend,
 } from "../../client/testing/http/backend.ts";
+import { noHistory } from "../../node/testing/service/history.ts";
 import { kv, makeDirectory } from "../testing/cli.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { overview } from "./overview.ts";
@@ -281,7 +282,7 @@ test("a snapshot appears under its name only when it is whole", async () => {
   const { code, out } = await kv(["snapshot", "save", path], { env });
   assert.equal(code, 0);
   assert.deepEqual(readFileSync(path), whole);
-  assert.match(out, /31 bytes, revision 5, from node-1/);
+  assert.match(out, /31 B, revision 5, from node-1/);
   const piped = await kv(["snapshot", "save", "-"], { env });
   assert.deepEqual([piped.code, piped.bytes], [0, whole]);
   const damaged = Buffer.from(whole);
@@ -343,15 +344,25 @@ function balancer(leader: object | null): Behaviour {
       ...{ name: "node-2", phase: "serving", uptimeSeconds: 1, clusterId: "c".repeat(32) },
       ...{ incarnation: "0".repeat(32), sealingKey: null, pendingChanges: [], config: {} },
     };
-    json(request.url === "/v1/cluster" ? cluster : status)(request, response, body);
+    const own = {
+      ...noHistory(5000, 0),
+      name: "node-2",
+      keys: 3000,
+      stateBytes: 1_386_224,
+      appliedIndex: 7,
+    };
+    const report = { members: [own], silent: [{ name: "node-1", why: "it timed out" }] };
+    const other = request.url === "/v1/status" ? status : report;
+    json(request.url === "/v1/cluster" ? cluster : other)(request, response, body);
   };
 }
 
-test("a row of the status is about one node, also behind a balancer", async () => {
+test("the status shows every member, also behind a balancer", async () => {
   const { env } = await nodeThat(balancer({ id: 1, name: "node-1" }));
   const { code, out, err } = await kv(["status"], { env });
   assert.equal(code, 0, err);
-  assert.match(out, /node-2 +voter +12 +3 +5000 +0\.1\.0\n/);
+  assert.match(out, /node-1 +leader +unreachable\nnode-2 +voter +serving +2 +3,000 +1\.3 MiB /);
+  assert.match(out, /node-1 didn't respond: it timed out/);
   assert.ok(
     out.split("\n").every((line) => line.length <= 80),
     out,
@@ -405,4 +416,36 @@ test("long keys don't flood messages", async () => {
 
 test("the version is that of the package", async () => {
   assert.match((await kv(["--version"])).out, /^\d+\.\d+\.\d+\n$/);
+});
+
+test("the spellings of etcdctl and the shell send the same requests", async () => {
+  const { node, env } = await nodeThat(json({ revision: 1, items: [], deleted: 1, count: 0 }));
+  const sentBy = async (line: string): Promise<readonly string[]> => {
+    const before = node.received.length;
+    await kv(line.split(" "), { env });
+    return node.received.slice(before);
+  };
+  const spellings = {
+    "list --prefix a/": [
+      "list a/",
+      "ls a/",
+      "get --prefix a/",
+      "get a/ --prefix",
+      "ls --prefix=a/",
+    ],
+    "list --prefix a/ --keys-only": ["get --prefix --keys-only a/"],
+    list: ["get  --prefix"],
+    "count --prefix a/": ["count a/"],
+    "export --prefix a/": ["export a/"],
+    "delete a/": ["del a/", "rm a/"],
+    "delete --prefix a/ --yes": ["del a/ --prefix --yes"],
+  };
+  for (const [line, others] of Object.entries(spellings)) {
+    const expected = await sentBy(line);
+    assert.notDeepEqual(expected, []);
+    for (const other of others) assert.deepEqual(await sentBy(other), expected, other);
+  }
+  for (const line of ["del --prefix --yes", "del  --prefix --yes", "rm a --prefix b", "rm a b"]) {
+    assert.deepEqual(await sentBy(line), [], line);
+  }
 });

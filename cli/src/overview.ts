@@ -6,7 +6,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     get: "print a value",
     put: "write a value, from a file with @FILE",
     edit: "change a value in $EDITOR",
-    delete: "delete a key, or many",
+    delete: "delete a key, or many (also: del, rm)",
     cas: "write only if the revision is as expected",
     batch: "write several keys, or none",
     txn: "write if conditions hold",
@@ -14,7 +14,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     diff: "compare two versions of a key",
   },
   "Many keys:": {
-    list: "show keys and values",
+    list: "show keys and values (also: ls)",
     tree: "show keys as a tree",
     count: "count keys",
     watch: "show changes as they happen",
@@ -28,7 +28,7 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
     lease: "manage leases, which expire keys",
   },
   "Cluster:": {
-    status: "show the nodes and members",
+    status: "show the members and their state",
     top: "monitor the members and the load",
     check: "check the health of the cluster",
     bench: "measure throughput and latency",

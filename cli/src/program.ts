@@ -45,7 +45,7 @@ Examples:
   kv get greeting                    print it, byte for byte
   cat photo.jpg | kv put photo -     a value from standard input
   kv cas greeting 3 "hello again"    only if the revision is still 3
-  kv list --prefix users/ --limit 20
+  kv list users/ --limit 20          also: kv ls, kv get --prefix
   kv txn if absent lock do put lock me else get lock
   kv watch --prefix users/           changes as they happen
   kv lock backup -- ./backup.sh      run a command under a lock
@@ -53,7 +53,7 @@ Examples:
   kv elect scheduler -- ./serve.sh   run it on the elected leader only
   kv batch put a 1 put b 2 delete c  all or nothing, one revision
   kv export --prefix users/ > users.jsonl
-  kv status                          nodes, leader, stats
+  kv status                          members, their lag and sizes
   kv context use prod                switch to another cluster
   kv can-i write app/x --for system:serviceaccount:shop:web
   kv token --secret-file .data/secrets/jwt-secret --verbs read --ttl 1h`;

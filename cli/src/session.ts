@@ -1,4 +1,5 @@
 /** One run of a command: the client, made when it is needed, and how results are shown. */
+
 import { readFile } from "node:fs/promises";
 import { styleText } from "node:util";
 import type { KVStoreClient, KVStoreClientOptions } from "@kvcluster/client";
@@ -7,6 +8,7 @@ import { Command } from "commander";
 import { UsageError } from "./exit-codes.ts";
 import { alignColumns } from "./output/table.ts";
 import { escapeControls, toYaml } from "./output/yaml.ts";
+import { normalizePrefix } from "./prefix-argument.ts";
 import { clientOptions, clusterName, type GlobalFlags } from "./settings.ts";
 import { type CliStreams, readAll, write } from "./streams.ts";
 
@@ -198,6 +200,7 @@ export function actionOf<Flags extends object>(
   return (...parsed) => {
     const command = parsed.at(-1);
     if (!(command instanceof Command)) throw new Error("commander gives the command last");
+    normalizePrefix(command);
     const session = new Session(streams, command.optsWithGlobals<GlobalFlags>());
     return task(session, command.args, command.opts<Flags>());
   };

@@ -1,5 +1,6 @@
 /** The client library's main class. docs/reference/client.md is generated from its docstrings. */
 
+import { hostname } from "node:os";
 import type {
   BatchResponse,
   ClusterMember,
@@ -384,7 +385,7 @@ export class KVStoreClient implements AsyncDisposable {
   /**
    * Acquires a lock. Waiters get it in the order of their arrival, and share the queue with etcd's
    * `concurrency.Mutex`. Only `options.signal` limits the wait. If the holder fails, the lock is
-   * released after `options.ttlMs`.
+   * released after `options.ttlMs`. The value of its key names this host and process.
    *
    * @param name The lock uses all keys under `name/`.
    * @throws LEASE_LOST if the waiter's lease expires or its key is deleted.
@@ -395,7 +396,7 @@ export class KVStoreClient implements AsyncDisposable {
    */
   async lock(name: string, options: LockOptions): Promise<Lock> {
     callOptionsOf(options, lockChecks);
-    return await takeLock(this, name, options);
+    return await takeLock(this, name, { ...options, value: `${hostname()}, pid ${process.pid}` });
   }
 
   /**

@@ -918,6 +918,9 @@ components:
                 type: string
               keyBase64:
                 type: string
+        creator:
+          type: string
+          description: Subject and address; only for administrators
       title: LeaseDetails
     LeaseRenewal:
       type: object
@@ -1728,6 +1731,7 @@ components:
               - version
               - phase
               - keys
+              - stateBytes
               - appliedIndex
               - volume
               - series
@@ -1741,6 +1745,8 @@ components:
               phase:
                 type: string
               keys:
+                type: integer
+              stateBytes:
                 type: integer
               appliedIndex:
                 type: integer
@@ -7770,6 +7776,74 @@ paths:
           description: OK
           content:
             text/html:
+              schema:
+                type: string
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /:
+    get:
+      operationId: get
+      summary: Redirect to the web console
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      security: []
+      responses:
+        "302":
+          description: Found
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /errors/{code}:
+    get:
+      operationId: getErrorsCode
+      summary: Explain an error code, and what to do about it
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: string
+          in: path
+          name: code
+          required: true
+          description: The code of a problem document
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+      security: []
+      responses:
+        "200":
+          description: OK
+          content:
+            text/plain:
               schema:
                 type: string
         default:

@@ -32,6 +32,7 @@ const groups: readonly Group[] = [
     pages: [
       "operations/local-cluster.md",
       "operations/install.md",
+      "operations/sizing.md",
       "operations/tls.md",
       "operations/customize.md",
       "operations/volumes.md",

@@ -308,7 +308,7 @@ export class Formation {
     const added = await this.#at(via, (client) => client.admin.addMember(body));
     const { clusterId, nodeId, members } = added;
     await this.#at(node, (client) => client.admin.join({ clusterId, nodeId, members }));
-    this.#parts.print(`${node.name} joined as member ${nodeId}`);
+    this.#parts.print(`${node.name} joined the cluster`);
     return done;
   }
 

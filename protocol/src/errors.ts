@@ -637,7 +637,7 @@ export function errorInfo(code: ErrorCode): ErrorInfo {
   return errorTable[code];
 }
 
-/** Where a problem document's `type` points: the code's row in the reference. */
+/** A problem document's `type`: the path at which every node explains the code. */
 export function problemType(code: ErrorCode): string {
-  return `https://kvcluster.io/docs/reference/errors#${code.toLowerCase().replaceAll("_", "-")}`;
+  return `/errors/${code}`;
 }

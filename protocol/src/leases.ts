@@ -84,6 +84,8 @@ export const leaseRenewalSchema: JsonSchema<LeaseRenewal> = schemaOf<LeaseRenewa
 export interface LeaseDetails extends LeaseSummary {
   readonly remainingMs: number;
   readonly keys: readonly JsonKey[];
+  /** The subject and address of the client that created it. Only for administrators. */
+  readonly creator?: string;
 }
 const leasedKeySchema: JsonSchema<JsonKey> = schemaOf<JsonKey>()(
   Type.Object({ key: Type.Optional(Type.String()), keyBase64: Type.Optional(Type.String()) }),
@@ -97,6 +99,9 @@ export const leaseDetailsSchema: JsonSchema<LeaseDetails> = schemaOf<LeaseDetail
       ttlMs: ttlField,
       remainingMs: remainingField,
       keys: Type.Array(leasedKeySchema),
+      creator: Type.Optional(
+        Type.String({ description: "Subject and address; only for administrators" }),
+      ),
     },
     { title: "LeaseDetails" },
   ),

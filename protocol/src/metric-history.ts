@@ -48,6 +48,8 @@ export interface MemberHistory {
   readonly version: string;
   readonly phase: string;
   readonly keys: number;
+  /** Estimated size of the state on disk, with its history. */
+  readonly stateBytes: number;
   readonly appliedIndex: number;
   /** Free and total space of the data volume; null if unknown. */
   readonly volume: { readonly freeBytes: number; readonly sizeBytes: number } | null;
@@ -84,6 +86,7 @@ export const clusterHistorySchema: JsonSchema<ClusterHistory> = schemaOf<Cluster
           version: Type.String({ description: "Version of KVCluster" }),
           phase: Type.String(),
           keys: Type.Integer(),
+          stateBytes: Type.Integer(),
           appliedIndex: Type.Integer(),
           volume: Type.Union([
             Type.Object({ freeBytes: Type.Number(), sizeBytes: Type.Number() }),

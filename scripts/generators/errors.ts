@@ -22,7 +22,7 @@ Every error response is a problem document (RFC 9457, \`application/problem+json
 
 \`\`\`json
 {
-  "type": "https://kvcluster.io/docs/reference/errors#condition-failed",
+  "type": "/errors/CONDITION_FAILED",
   "title": "Condition failed",
   "status": 412,
   "detail": "the key has modRevision 7, not 5",
@@ -33,6 +33,7 @@ Every error response is a problem document (RFC 9457, \`application/problem+json
 }
 \`\`\`
 
+Every node explains an error at the path in \`type\`, without a token.
 \`code\` is stable. \`retryable\` is true when the request had no effect and the identical one may
 succeed later or on another node; such responses of status 503 have a Retry-After header. \`outcome:
 "unknown"\` marks a write that may or may not have taken effect.

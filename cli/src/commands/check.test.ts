@@ -142,6 +142,7 @@ function historyOf(name: string, changes: Partial<MemberHistory>, syncMs = [1]):
   };
   return {
     ...{ name, version: "1.0.0", phase: "serving", keys: 1, appliedIndex: 9_000, volume: null },
+    stateBytes: 0,
     ...{ series: { everyMs: 5_000, at: [], stats }, leaders: [], ...changes },
   };
 }

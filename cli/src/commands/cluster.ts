@@ -2,7 +2,7 @@
 
 import type { KVStoreClient, MemberRef, ShardOptions } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
-import type { ClusterStatus, NodeStatus, PendingChange } from "@kvcluster/protocol";
+import type { ClusterHistory, ClusterStatus, NodeStatus, PendingChange } from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
 import { actionOf, createClient, type Session } from "../session.ts";
@@ -65,6 +65,22 @@ export async function fetchStatus(
   return { cluster, node: await client.status({ shard }) };
 }
 
+interface Overview extends EndpointStatus {
+  /** What each member has told the node about itself; null if the node couldn't ask. */
+  readonly report: ClusterHistory | null;
+}
+
+async function fetchOverview(client: KVStoreClient, options: ShardOptions = {}): Promise<Overview> {
+  const status = await fetchStatus(client, options);
+  const { shard } = status.cluster;
+  const latest = { sinceMs: Date.now(), ...(shard === undefined ? {} : { shard }) };
+  const report = await client.admin.history(latest).catch((error: unknown) => {
+    if (error instanceof KVClientError) return null;
+    throw error;
+  });
+  return { ...status, report };
+}
+
 function valuesOf<T>(outcomes: readonly { result: PromiseSettledResult<T> }[]): readonly T[] {
   return outcomes.flatMap(({ result }) => (result.status === "fulfilled" ? [result.value] : []));
 }
@@ -78,11 +94,11 @@ async function status(
   _words: readonly string[],
   flags: StatusFlags,
 ): Promise<void> {
-  const outcomes = await atEach(session, fetchStatus);
+  const outcomes = await atEach(session, fetchOverview);
   throwWhenAllFailed(outcomes);
   const responded = valuesOf(outcomes);
   const hasShards = responded.some(({ cluster }) => cluster.shard !== undefined);
-  const shards = hasShards ? await atEachShard(session, fetchStatus) : [];
+  const shards = hasShards ? await atEachShard(session, fetchOverview) : [];
   if (session.wantsDocuments) {
     const documents = outcomes.map(({ endpoint, result }) =>
       result.status === "fulfilled"
@@ -91,17 +107,15 @@ async function status(
     );
     await session.printDocument(documents);
   } else {
-    const rows = outcomes.map(({ endpoint, result }) =>
-      result.status === "fulfilled"
-        ? [endpoint, ...statsOf(result.value)]
-        : [endpoint, "-", messageOf(result.reason)],
-    );
-    await session.printTable([hasShards ? [...statusHead, "SHARD"] : statusHead, ...rows]);
     for (const { result } of shards) {
       if (result.status === "fulfilled") await printCluster(session, [result.value]);
-      else await session.printLine(`\n${messageOf(result.reason)}`);
+      else await session.printLine(`${messageOf(result.reason)}\n`);
     }
     if (!hasShards) await printCluster(session, responded);
+    for (const { endpoint, result } of outcomes) {
+      if (result.status === "rejected")
+        await session.printLine(`${endpoint}: ${messageOf(result.reason)}`);
+    }
     await printNodes(session, responded, flags);
   }
   throwWhenAnyFailed([...outcomes, ...shards]);
@@ -114,14 +128,19 @@ function assertLeader(what: string, responded: readonly EndpointStatus[]): void 
   throw new KVClientError("NO_LEADER", { message: `${what} has no leader`, retryable: true });
 }
 
-async function printCluster(session: Session, responded: readonly EndpointStatus[]): Promise<void> {
+async function printCluster(session: Session, responded: readonly Overview[]): Promise<void> {
   // The leader knows who is healthy and how far each member is.
   const best = responded.find(({ cluster }) => cluster.node.role === "leader") ?? responded[0];
-  if (best !== undefined) {
-    await session.printLine("");
-    await printMembers(session, best.cluster);
-    for (const change of best.node.pendingChanges) await printPending(session, change);
-  }
+  if (best === undefined) return;
+  await session.printLine(headingOf(best.cluster));
+  await session.printLine(
+    `revision ${best.node.revision}, compacted up to ${best.node.compactRevision}`,
+  );
+  await printStates(session, best);
+  for (const { name, why } of best.report?.silent ?? [])
+    await session.printLine(`${name} didn't respond: ${why}`);
+  for (const change of best.node.pendingChanges) await printPending(session, change);
+  await session.printLine("");
 }
 
 async function printNodes(
@@ -161,15 +180,24 @@ async function printPending(session: Session, pending: PendingChange): Promise<v
   await session.printLine(`${what} will be used once it's available on ${awaited.join(", ")}`);
 }
 
-const statusHead = "ENDPOINT NODE ROLE REVISION KEYS BYTES VERSION".split(" ");
-
-/** Behind a balancer, the two responses may come from different nodes: the row is about one. */
-function statsOf({ cluster, node }: EndpointStatus): string[] {
-  const { name, revision, keys, stateBytes, version } = node;
-  const member = cluster.members.find((one) => one.name === name);
-  const role = name === cluster.leader?.name ? "leader" : (member?.role ?? "-");
-  const shard = cluster.shard === undefined ? [] : [String(cluster.shard)];
-  return [name, role, ...[revision, keys, stateBytes].map(String), version, ...shard];
+/** The lag is the number of committed entries that a member hasn't applied. */
+async function printStates(session: Session, { cluster, report }: Overview): Promise<void> {
+  const { formatBytes } = await import("@kvcluster/client/health");
+  const rows = cluster.members.map(({ name, role: given, healthy }) => {
+    const role = name === cluster.leader?.name ? "leader" : given;
+    const own = report?.members.find((one) => one.name === name);
+    if (own === undefined) return [name, role, report ? session.paint("red", "unreachable") : "?"];
+    const state = healthy === false ? "disconnected" : own.phase;
+    return [
+      ...[name, role, state === "serving" ? state : session.paint("red", state)],
+      String(Math.max(0, cluster.node.commitIndex - own.appliedIndex)),
+      own.keys.toLocaleString("en"),
+      formatBytes(own.stateBytes),
+      own.volume === null ? "?" : formatBytes(own.volume.freeBytes),
+      own.version,
+    ];
+  });
+  await session.printTable(["NAME ROLE STATE LAG KEYS SIZE FREE VERSION".split(" "), ...rows]);
 }
 
 /** The effective configuration; the node masks what is secret. */
@@ -182,12 +210,14 @@ async function printConfig(session: Session, node: NodeStatus): Promise<void> {
   await session.printFields(rows);
 }
 
-async function printMembers(session: Session, cluster: ClusterStatus): Promise<void> {
+function headingOf(cluster: ClusterStatus): string {
   const leader = cluster.leader?.name ?? "none";
   const shard = cluster.shard === undefined ? "" : `shard ${cluster.shard}, `;
-  await session.printLine(
-    `${shard}cluster ${cluster.clusterId}, leader ${leader}, term ${cluster.node.term}`,
-  );
+  return `${shard}cluster ${cluster.clusterId}, leader ${leader}, term ${cluster.node.term}`;
+}
+
+async function printMembers(session: Session, cluster: ClusterStatus): Promise<void> {
+  await session.printLine(headingOf(cluster));
   const rows = cluster.members.map((member) => [
     String(member.id),
     member.name,
@@ -242,7 +272,7 @@ async function addMember(session: Session, words: readonly string[]): Promise<vo
       return await client.admin.addMember(body, shard === undefined ? {} : { shard });
     });
     await newcomer.admin.join(join);
-    const text = `${name} joined as member ${join.nodeId}${inShard(shard)}, a learner`;
+    const text = `${name} joined as a learner${inShard(shard)}`;
     await session.print({ index, ...join }, text);
   } finally {
     await newcomer.close();
@@ -345,7 +375,7 @@ function addMemberCommands(program: Command, streams: CliStreams): void {
 export function addClusterCommands(program: Command, streams: CliStreams): void {
   program
     .command("status")
-    .description("show every endpoint, its node, and the members")
+    .description("show every member: its state, its lag in log entries, and its sizes")
     .option("--config", "also each node's effective configuration, secrets masked")
     .action(actionOf(streams, status));
   addMemberCommands(program, streams);

@@ -5,6 +5,7 @@ import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
 import { Progress, sizeOfInput } from "../output/progress.ts";
+import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
 import { parseCount } from "../settings.ts";
 import { type CliStreams, linesOf, write } from "../streams.ts";
@@ -174,9 +175,9 @@ async function showHistory(
 
 export function addDataCommands(program: Command, streams: CliStreams): void {
   program
-    .command("export")
+    .command("export [prefix]")
     .description("print keys and values as JSON lines, all at the same revision")
-    .option("--prefix <prefix>", "keys that start with this")
+    .option(...PREFIX_OPTION)
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range (exclusive)")
     .option("--revision <n>", "as of this revision")

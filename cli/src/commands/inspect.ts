@@ -5,6 +5,7 @@ import { textOf } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
 import { escapeControls } from "../output/yaml.ts";
+import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
 import { parseCount } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
@@ -159,9 +160,9 @@ async function diff(session: Session, words: readonly string[]): Promise<void> {
 
 export function addInspectCommands(program: Command, streams: CliStreams): void {
   program
-    .command("count")
+    .command("count [prefix]")
     .description("print how many keys there are")
-    .option("--prefix <prefix>", "keys that start with this")
+    .option(...PREFIX_OPTION)
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range; not counted itself")
     .option("--revision <n>", "as of this revision")
@@ -170,6 +171,7 @@ export function addInspectCommands(program: Command, streams: CliStreams): void 
   program
     .command("tree [prefix]")
     .description("show keys like the directories and files of a disk")
+    .option("--prefix", "has no effect: the argument is always a prefix")
     .option("--depth <n>", "at most n levels", "3")
     .option("--limit <n>", "at most n lines", "200")
     .option("--delimiter <text>", "what separates the parts of a key", "/")

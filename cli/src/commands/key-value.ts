@@ -14,6 +14,7 @@ import type {
 import { KVClientError } from "@kvcluster/client/internal";
 import type { Command } from "commander";
 import { ConditionFailedError, NotFoundError, UsageError } from "../exit-codes.ts";
+import { PREFIX_OPTION } from "../prefix-argument.ts";
 import { actionOf, jsonBytes, type Session, show } from "../session.ts";
 import { assertNamed, parseCount, parseLeaseId, parseMs } from "../settings.ts";
 import { type CliStreams, readAll } from "../streams.ts";
@@ -100,13 +101,23 @@ async function put(
   await session.print(response, text);
 }
 
+function prefixHint(key = ""): string {
+  return key.endsWith("/") ? " (add --prefix for the keys that start with it)" : "";
+}
+
 async function get(
   session: Session,
-  [key = ""]: readonly string[],
-  flags: ReadFlags,
+  [key]: readonly string[],
+  { prefix, ...flags }: ListFlags,
 ): Promise<void> {
+  // As in etcdctl, the empty prefix means all keys.
+  if (prefix !== undefined) return await list(session, [], { ...flags, ...(prefix && { prefix }) });
+  if (key === undefined) throw new UsageError("give a key, or --prefix");
+  if (flags.limit !== undefined || flags.keysOnly) {
+    throw new UsageError("--limit and --keys-only need --prefix");
+  }
   const entry = await session.withClient((client) => client.get(key, readOptionsOf(flags)));
-  if (entry === null) throw new NotFoundError(`no such key: ${key}`);
+  if (entry === null) throw new NotFoundError(`no such key: ${key}${prefixHint(key)}`);
   if (session.format === null || session.format === "value") await session.printBytes(entry.value);
   else await printEntries(session, [entry], { keysOnly: false });
 }
@@ -199,7 +210,8 @@ async function deleteKeys(
   );
   const text = `deleted ${response.deleted} at revision ${response.revision}`;
   if (response.deleted > 0 || session.wantsDocuments) await session.print(response, text);
-  if (response.deleted === 0) throw new NotFoundError("no such key, so nothing was deleted");
+  if (response.deleted === 0)
+    throw new NotFoundError(`no such key, so nothing was deleted${prefixHint(key)}`);
 }
 
 /** On a terminal, a list without a limit ends here. People rarely read more. */
@@ -309,8 +321,9 @@ function addWrites(program: Command, streams: CliStreams): void {
     .action(actionOf(streams, put));
   program
     .command("delete [key]")
+    .aliases(["del", "rm"])
     .description("delete a key, or every key of --prefix, --start/--end or --all")
-    .option("--prefix <prefix>", "every key that starts with this")
+    .option(...PREFIX_OPTION)
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range (exclusive)")
     .option("--all", "every key of the store")
@@ -338,15 +351,19 @@ function addWrites(program: Command, streams: CliStreams): void {
 
 function addReads(program: Command, streams: CliStreams): void {
   program
-    .command("get <key>")
+    .command("get [key]")
     .description("print a value, byte for byte; --json shows its revisions too")
+    .option(...PREFIX_OPTION)
+    .option("--limit <n>", "with --prefix: at most n keys")
+    .option("--keys-only", "with --prefix: without the values")
     .option("--revision <n>", "as of this revision")
     .option("--stale", "read from the node's own state, which may be outdated")
     .action(actionOf(streams, get));
   program
-    .command("list")
+    .command("list [prefix]")
+    .alias("ls")
     .description("print keys and values in key order, all at the same revision")
-    .option("--prefix <prefix>", "keys that start with this")
+    .option(...PREFIX_OPTION)
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range (exclusive)")
     .option("--limit <n>", "at most n keys")
@@ -357,7 +374,7 @@ function addReads(program: Command, streams: CliStreams): void {
   program
     .command("watch [key]")
     .description("print changes as they happen: revision, put or delete, key, value")
-    .option("--prefix <prefix>", "keys that start with this")
+    .option(...PREFIX_OPTION)
     .option("--start <key>", "first key of a range")
     .option("--end <key>", "end of a range (exclusive)")
     .option("--revision <n>", "start at this revision instead of the next one")

@@ -106,7 +106,8 @@ async function showOne(session: Session, [id = ""]: readonly string[]): Promise<
     client.leases.get(parseLeaseId(id)),
   );
   const document = { ...lease, keys: keys.map((key) => jsonBytes("key", key)) };
-  const text = `${lease.remainingMs} of ${lease.ttlMs} ms left, ${keys.length} keys`;
+  const creator = lease.creator ? `, created by ${show(Buffer.from(lease.creator))}` : "";
+  const text = `${lease.remainingMs} of ${lease.ttlMs} ms left, ${keys.length} keys${creator}`;
   await session.print(document, [text, ...keys.map(show)].join("\n"));
 }
 

@@ -50,7 +50,11 @@ export async function saveSnapshot(
   await directory.sync().finally(() => directory.close());
   const { index, term, revision, clusterId, node } = snapshot;
   const document = { path, bytes: size, index, term, revision, clusterId, node };
-  await session.print(document, `${path}: ${size} bytes, revision ${revision}, from ${node}`);
+  const { formatBytes } = await import("@kvcluster/client/health");
+  await session.print(
+    document,
+    `${path}: ${formatBytes(size)}, revision ${revision}, from ${node}`,
+  );
 }
 
 const USAGE_EXIT_CODE = 2;

@@ -53,12 +53,13 @@ async function print(session: Session, before: Sample | null, now: Sample): Prom
     const stats = { leader, term, revision, keys, stateBytes, writesPerSecond, members };
     return await session.printDocument(shard === undefined ? stats : { shard, ...stats });
   }
+  const { formatBytes } = await import("@kvcluster/client/health");
   if (session.isTerminal) await session.printText(CLEAR);
   await session.printFields([
     ...(shard === undefined ? [] : [["shard", String(shard)]]),
     ["leader", leader ?? session.paint("red", "none"), "term", String(term)],
     ["writes/s", writes, "revision", String(revision)],
-    ["keys", String(keys), "bytes", String(stateBytes)],
+    ["keys", String(keys), "size", formatBytes(stateBytes)],
     ["response", `${Math.round(latencyMs)} ms`, "time", new Date().toLocaleTimeString("en-GB")],
   ]);
   await session.printLine("");

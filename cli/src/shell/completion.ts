@@ -48,13 +48,14 @@ interface Position {
 
 function follow(position: Position, word: string): Position {
   const { command, option, flags } = position;
+  if (option?.optional && word.startsWith("-")) return follow({ ...position, option: null }, word);
   if (option !== null) {
     return { ...position, option: null, flags: { ...flags, [option.attributeName()]: word } };
   }
   if (word.startsWith("-")) {
     const [name = "", value] = word.split("=", 2);
     const found = findOption(command, name);
-    if (found === null || !found.required) return position;
+    if (found === null || !(found.required || found.optional)) return position;
     const following = { ...position, option: found };
     return value === undefined ? following : follow(following, value);
   }

@@ -3,6 +3,7 @@
  * members and files aren't keys. Pure.
  */
 import type { Command } from "commander";
+import { hasPrefixOption, normalizePrefix } from "../prefix-argument.ts";
 
 /** The prefix after `cd`. There needn't be a key that begins with it. */
 export function changePrefix(from: string, to = "/"): string {
@@ -29,12 +30,14 @@ interface RangeFlags {
 /** Changes the words and flags of a command as if they had been typed with whole keys. */
 export function addPrefix(command: Command, current: string): void {
   if (current === "") return;
+  normalizePrefix(command);
+  const hasRange = hasPrefixOption(command);
   const names = command.registeredArguments.map((argument) => argument.name());
   const [keyAt, prefixAt] = [names.indexOf("key"), names.indexOf("prefix")];
-  if (prefixAt !== -1) command.args[prefixAt] = current + (command.args[prefixAt] ?? "");
+  if (prefixAt !== -1 && !hasRange)
+    command.args[prefixAt] = current + (command.args[prefixAt] ?? "");
   const key = command.args[keyAt];
   if (key !== undefined) command.args[keyAt] = current + key;
-  const hasRange = command.options.some(({ long }) => long === "--start");
   if (hasRange && key === undefined) addToRange(command, current);
 }
 
@@ -43,8 +46,9 @@ function addToRange(command: Command, current: string): void {
   const { prefix, start, end, all } = command.opts<RangeFlags>();
   const isDeletion = command.options.some(({ long }) => long === "--all");
   for (const [name, key] of Object.entries({ prefix, start, end })) {
-    // An empty one is a mistake, which the command reports.
-    if (key !== undefined && key !== "") command.setOptionValue(name, current + key);
+    // Except in `get`, an empty one is a mistake, which the command reports.
+    if (key !== undefined && (key !== "" || command.name() === "get"))
+      command.setOptionValue(name, current + key);
   }
   if (prefix === undefined && start === undefined && end === undefined) {
     if (isDeletion && all !== true) return;

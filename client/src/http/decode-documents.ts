@@ -85,6 +85,8 @@ export interface EntryPage {
 /** A lease with its remaining time and its keys. */
 export interface LeaseDetails extends Omit<LeaseDetailsDocument, "keys"> {
   readonly keys: readonly Uint8Array[];
+  /** The subject and address of the client that created it. Only for administrators. */
+  readonly creator?: string;
 }
 
 type Decode<T> = (response: HttpResponse) => T;

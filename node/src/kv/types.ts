@@ -72,7 +72,7 @@ export interface DeleteOperation {
 export interface Lease {
   /** Time after which the lease ends, unless it's renewed. */
   readonly ttlMs: number;
-  /** The prefixes that its creator could write; empty: all. Opaque here (service/lease/). */
+  /** Describes its creator. Opaque here (service/lease/owner.ts). */
   readonly owner: string;
 }
 

@@ -198,6 +198,7 @@ function describeNode({
     version,
     phase: node.phase(),
     keys: state?.keys ?? 0,
+    stateBytes: node.replica()?.storageStats().stateBytes ?? 0,
     appliedIndex: state?.appliedIndex ?? 0,
     volume: disk(),
   };

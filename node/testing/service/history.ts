@@ -9,6 +9,7 @@ export function noHistory(everyMs: number, sinceMs: number): MemberHistory {
     phase: "serving",
     keys: 0,
     appliedIndex: 0,
+    stateBytes: 0,
     volume: null,
     series: new MetricHistory().read(everyMs, sinceMs),
     leaders: [],

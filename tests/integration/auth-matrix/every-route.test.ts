@@ -28,7 +28,7 @@ import {
   staleSamples,
 } from "./samples.test-kit.ts";
 
-const publicRoutes = ["/console", "/livez", "/readyz", "/startupz"];
+const publicRoutes = ["/", "/console", "/errors/:code", "/livez", "/readyz", "/startupz"];
 
 function isPublic({ url }: RegisteredRoute): boolean {
   return publicRoutes.includes(url) || url === "/v1/login";
@@ -199,8 +199,11 @@ test("the routes without a token are exactly these, and ignore one that is sent"
   ]);
   for (const { url } of open) {
     for (const token of [null, "garbage"]) {
-      const response = await matrix.send({ method: "GET", url }, token);
-      assert.equal(response.statusCode, 200, url);
+      const response = await matrix.send(
+        { method: "GET", url: url.replace(":code", "CORRUPT") },
+        token,
+      );
+      assert.equal(response.statusCode, url === "/" ? 302 : 200, url);
     }
   }
 });

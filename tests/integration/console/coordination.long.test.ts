@@ -62,6 +62,7 @@ test(
     const page = await visit(t, { address, path, token, expected: ENDED_LEASE });
     await page.getByRole("heading", { name: "2 locks are held, 1 client is waiting" }).waitFor();
     await page.getByText("Next waiter").waitFor();
+    await page.getByText(`, pid ${process.pid} · tests at 127.0.0.1`).first().waitFor();
     await assertAccessible(page);
     await keepShot(page, "coordination");
     // The worst moment: the page has listed the holder's lease, and now asks for it.

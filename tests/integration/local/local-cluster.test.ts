@@ -109,7 +109,7 @@ async function useWithKv(local: LocalRun, directory: string): Promise<void> {
   });
   assert.equal(viaSecret.stdout.toString(), "app/bytes\napp/one\n", viaSecret.stderr);
   const status = await kv(["status"], { env });
-  assert.match(status.stdout.toString(), /node-1 +voter[\s\S]*node-2 +voter[\s\S]*node-3 +voter/);
+  assert.match(status.stdout.toString(), /(^node-\d +(leader|voter) +serving .*iB .*\n){3}/m);
   assert.match(status.stdout.toString(), /^native add-on: (cipher|not in use).* \(node-/m);
 }
 
@@ -182,7 +182,7 @@ test("a newcomer's first hour", async (t) => {
       /node-1 is still running from an earlier start \(process \d+\); stopping it/,
     );
     assert.match(third.output, /node-2 \(member \d+\) has lost its data: removing the member/);
-    assert.match(third.output, /node-2 joined as member \d+/);
+    assert.match(third.output, /node-2 joined the cluster/);
     const hashes = await kv(["hash", "--json"], {
       env: {
         KV_TOKEN: third.token,

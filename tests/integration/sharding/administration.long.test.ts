@@ -56,7 +56,7 @@ test("a shard's members and leader change through a node of another", DEADLINE, 
     await shard.responses(added);
     const addition = `members add ${added.name} ${added.peerAddress} ${added.clientAddress}`;
     assert.match(await run(`${addition} --shard 0`), /needs the setting sharding.shard=0/);
-    assert.match(await run(addition), /of shard 1, a learner/);
+    assert.match(await run(addition), /a learner of shard 1/);
     await shard.isComplete();
     await eventually("the map has the member", async () => {
       const { shards } = await store.via(0).admin.shards();

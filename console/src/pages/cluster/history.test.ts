@@ -22,6 +22,7 @@ function member(name: string, given: Partial<MemberHistory> = {}): MemberHistory
     phase: "serving",
     keys: 1,
     appliedIndex: 10,
+    stateBytes: 0,
     volume: null,
     series: series([], []),
     leaders: [],

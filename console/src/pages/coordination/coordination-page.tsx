@@ -19,7 +19,7 @@ function shortId(id: string): string {
 }
 
 function nameOf({ about, lease }: Waiter): string {
-  return about === "" ? `Lease ${shortId(lease.id)}` : about;
+  return [about, lease.creator].filter(Boolean).join(" · ") || `Lease ${shortId(lease.id)}`;
 }
 
 function Remaining({ lease }: { lease: KnownLease }): JSX.Element {
@@ -91,7 +91,9 @@ function Queue({ lock: { name, waiters } }: { lock: LockQueue }): JSX.Element {
         {waiters.map((waiter, at) => (
           <li key={waiter.lease.id}>
             <i>{at === 0 ? <Icon name="lock" /> : at}</i>
-            <span class="cut">{nameOf(waiter)}</span>
+            <span class="cut" title={nameOf(waiter)}>
+              {nameOf(waiter)}
+            </span>
             <Countdown endsAt={waiter.lease.endsAt} ofMs={waiter.lease.ttlMs} />
             <small>
               {at === 0 ? "Holder" : at === 1 ? "Next waiter" : "Waiter"} · fencing token{" "}

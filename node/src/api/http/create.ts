@@ -10,6 +10,7 @@ import { accessRoutes } from "./routes/access.ts";
 import { backupRoutes } from "./routes/backup.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { consoleRoutes } from "./routes/console.ts";
+import { errorRoutes } from "./routes/errors.ts";
 import { healthRoutes } from "./routes/health.ts";
 import { kvRoutes } from "./routes/kv.ts";
 import { leaseRoutes } from "./routes/leases.ts";
@@ -44,6 +45,7 @@ export const apiRoutes: readonly Route[] = [
   ...maintenanceRoutes,
   ...healthRoutes,
   ...consoleRoutes,
+  ...errorRoutes,
 ];
 
 /** Creates the server for `listen.http`. It accepts connections after `listen()`. */

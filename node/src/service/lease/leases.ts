@@ -12,6 +12,7 @@ import type { IdempotentWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { Clients } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
+import { decodeOwner, encodeOwner } from "./owner.ts";
 import { PrefixSet } from "./prefix-set.ts";
 import { findDenial, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.ts";
 
@@ -21,6 +22,8 @@ export interface LeaseDetails {
   /** Counted from the call. */
   readonly remainingMs: number;
   readonly keys: readonly Uint8Array[];
+  /** The subject and address of the client that created it. Only for administrators. */
+  readonly creator?: string;
 }
 
 /** JavaScript clients can take such an ID for a number. */
@@ -117,7 +120,11 @@ export class Leases {
     if (lease !== null && this.#gate.isSharded)
       await this.#shards?.current()?.leases.clear(lease, caller.deadlineMs);
     const id = lease ?? newId();
-    const owned: Lease = { ttlMs, owner: this.#prefixes(caller, "write").encode() };
+    const name = [caller.identity?.subject, caller.peer?.remoteAddress]
+      .filter(Boolean)
+      .join(" at ");
+    const owner = encodeOwner({ writable: this.#prefixes(caller, "write"), name });
+    const owned: Lease = { ttlMs, owner };
     const { leasesMax } = this.#limits;
     const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
     const { result } = await this.#writer.propose(replica, caller, command);
@@ -197,7 +204,9 @@ export class Leases {
     const remainingMs = await this.#query(replica, { lease: id, renews: false }, caller);
     await replica.readBarrier(caller.deadlineMs);
     const keys = withKeys ? await this.#readableKeys(caller, replica, id) : [];
-    return { ttlMs: lease.ttlMs, remainingMs, keys };
+    const isAdmin = this.#gate.allows(caller, { verb: "admin", ranges: [] });
+    const creator = isAdmin ? decodeOwner(lease.owner).name : "";
+    return { ttlMs: lease.ttlMs, remainingMs, keys, ...(creator && { creator }) };
   }
 
   async #readableKeys(caller: Caller, replica: ReplicaPort, id: bigint): Promise<Uint8Array[]> {

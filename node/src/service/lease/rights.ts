@@ -8,7 +8,8 @@
  */
 import { fromBound, LAST, toBound } from "../../kv/index.ts";
 import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
-import { PrefixSet } from "./prefix-set.ts";
+import { decodeOwner } from "./owner.ts";
+import type { PrefixSet } from "./prefix-set.ts";
 
 /** A lease that a request uses, and the key that it attaches, if any. */
 export interface LeaseUse {
@@ -56,7 +57,7 @@ export async function findDenial(
 ): Promise<string | null> {
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
-  const creator = PrefixSet.decode(lease.owner);
+  const creator = decodeOwner(lease.owner).writable;
   // This needs no shard with its keys to be up. Only a sharded store keeps the span current.
   if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);

@@ -42,13 +42,9 @@ test("keys, members and a backup, without a port-forward and a secret", async ()
   );
   assert.deepEqual(members.map(({ name }) => name).sort(), ["kv-0", "kv-1", "kv-2"]);
   const status = await kubectlKv("status", "kv");
-  for (const { name } of members)
-    assert.match(status, new RegExp(`^https://${name}\\.\\S+ +${name} `, "m"));
+  for (const { name } of members) assert.match(status, new RegExp(`^${name} +\\w+ +serving `, "m"));
   assert.match(await kubectlKv("check", "kv"), /No problems found/);
-  assert.match(
-    await kubectlKv("backup", "kv", join(directory, "kv.kvsnap")),
-    /bytes, revision \d+/,
-  );
+  assert.match(await kubectlKv("backup", "kv", join(directory, "kv.kvsnap")), /B, revision \d+/);
 });
 
 test("a service account has the rights of its policies", async () => {

@@ -109,3 +109,13 @@ test("files that strangers don't read leave the budget of other responses alone"
   for (const socket of deaf) socket.destroy();
   assert.deepEqual([...statuses], [200]);
 });
+
+test("a browser lands in the console, and can follow the type of an error", async () => {
+  await using api = await makeApi();
+  const get = (url: string) => api.send({ url, headers: browser });
+  const root = await get("/");
+  assert.deepEqual([root.statusCode, root.headers.location], [302, "/console"]);
+  const { type } = (await get("/v1/kv/a")).json();
+  assert.match((await get(type)).body, /\(HTTP 401\)\n\n.+\n\n.+/);
+  assert.equal((await get("/errors/constructor")).statusCode, 404);
+});

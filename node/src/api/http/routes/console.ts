@@ -13,7 +13,15 @@ import type { SignInIssuer } from "@kvcluster/protocol";
 import Type from "typebox";
 import { ApiError } from "../../../service/index.ts";
 import { CONSOLE_PATH } from "../request/target.ts";
-import { type Call, content, jsonResponse, type Response, type Route, route } from "../route.ts";
+import {
+  type Call,
+  content,
+  jsonResponse,
+  noContent,
+  type Response,
+  type Route,
+  route,
+} from "../route.ts";
 
 /** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
 const directory = join(
@@ -139,5 +147,18 @@ export const consoleRoutes: readonly Route[] = [
       response: { 200: content("text/html", "OK", Type.String()) },
     },
     handler: respondToFile,
+  }),
+  route({
+    method: "GET",
+    url: "/",
+    access: "public",
+    mutates: false,
+    schema: { summary: "Redirect to the web console", response: { 302: noContent("Found") } },
+    handler: async () => ({
+      type: "plain",
+      status: 302,
+      headers: ["location", CONSOLE_PATH],
+      body: "",
+    }),
   }),
 ];

@@ -59,10 +59,10 @@ async function respondToList({
 
 async function respondToGet(call: Call): Promise<Response> {
   const id = leaseOf(call);
-  const { ttlMs, remainingMs, keys } = await call.service.leases.get(call.caller, id, {
+  const { keys, ...lease } = await call.service.leases.get(call.caller, id, {
     withKeys: true,
   });
-  return jsonResponse({ id: String(id), ttlMs, remainingMs, keys: keys.map(keyToJson) });
+  return jsonResponse({ id: String(id), ...lease, keys: keys.map(keyToJson) });
 }
 
 const params = { id: Type.String({ description: "ID of the lease" }) };
