@@ -39,5 +39,6 @@ export function splitTarget(url: string): Target {
   if (path === CONSOLE_PATH || path.startsWith(`${CONSOLE_PATH}/`)) {
     return { route: CONSOLE_PATH, key: path.slice(CONSOLE_PATH.length + 1), query: "" };
   }
-  return { route: path === "" ? "/" : path, key: null, query };
+  // The router would take `*` for `/`.
+  return { route: path.startsWith("/") ? path : `/${path}`, key: null, query };
 }

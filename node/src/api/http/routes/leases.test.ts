@@ -32,6 +32,7 @@ test("a lease is created, used, renewed and ended over HTTP", async () => {
     id,
     ttlMs,
     remainingMs: 5000,
+    creator: "test at 127.0.0.1",
     keys: [{ key: "a" }, { key: "b" }],
   });
   assert.deepEqual((await api.send({ url: "/v1/leases" })).json(), { leases: [{ id, ttlMs }] });
@@ -189,4 +190,12 @@ test("IDs and times that no lease can have are rejected", async () => {
   ] as const) {
     assert.equal(problemOf(await api.send(request)).code, code, JSON.stringify(request));
   }
+});
+
+test("only an administrator learns who created a lease", async () => {
+  await using api = await makeApi();
+  await api.send(grant({ id: "7", ttlMs: 5000 }));
+  const headers = { authorization: api.bearer([{ prefix: "", verbs: ["read", "write"] }]) };
+  const lease = (await api.send({ url: "/v1/leases/7", headers })).json();
+  assert.deepEqual(Object.keys(lease), ["id", "ttlMs", "remainingMs", "keys"]);
 });
