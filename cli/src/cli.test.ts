@@ -436,7 +436,6 @@ test("the spellings of etcdctl and the shell send the same requests", async () =
     "list --prefix a/ --keys-only": ["get --prefix --keys-only a/"],
     list: ["get  --prefix"],
     "count --prefix a/": ["count a/"],
-    "export --prefix a/": ["export a/"],
     "delete a/": ["del a/", "rm a/"],
     "delete --prefix a/ --yes": ["del a/ --prefix --yes"],
   };
@@ -445,7 +444,13 @@ test("the spellings of etcdctl and the shell send the same requests", async () =
     assert.notDeepEqual(expected, []);
     for (const other of others) assert.deepEqual(await sentBy(other), expected, other);
   }
-  for (const line of ["del --prefix --yes", "del  --prefix --yes", "rm a --prefix b", "rm a b"]) {
+  for (const line of [
+    "del --prefix --yes",
+    "del  --prefix --yes",
+    "rm a --prefix b",
+    "rm a b",
+    "export a.jsonl",
+  ]) {
     assert.deepEqual(await sentBy(line), [], line);
   }
 });

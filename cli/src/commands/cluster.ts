@@ -66,19 +66,22 @@ export async function fetchStatus(
 }
 
 interface Overview extends EndpointStatus {
-  /** What each member has told the node about itself; null if the node couldn't ask. */
-  readonly report: ClusterHistory | null;
+  /** What each member has told the node about itself. */
+  readonly report: ClusterHistory;
+  /** Why the report is empty. */
+  readonly problem?: string;
 }
 
 async function fetchOverview(client: KVStoreClient, options: ShardOptions = {}): Promise<Overview> {
   const status = await fetchStatus(client, options);
   const { shard } = status.cluster;
   const latest = { sinceMs: Date.now(), ...(shard === undefined ? {} : { shard }) };
-  const report = await client.admin.history(latest).catch((error: unknown) => {
-    if (error instanceof KVClientError) return null;
-    throw error;
-  });
-  return { ...status, report };
+  try {
+    return { ...status, report: await client.admin.history(latest) };
+  } catch (error) {
+    if (!(error instanceof KVClientError)) throw error;
+    return { ...status, report: { members: [], silent: [] }, problem: error.message };
+  }
 }
 
 function valuesOf<T>(outcomes: readonly { result: PromiseSettledResult<T> }[]): readonly T[] {
@@ -137,7 +140,8 @@ async function printCluster(session: Session, responded: readonly Overview[]): P
     `revision ${best.node.revision}, compacted up to ${best.node.compactRevision}`,
   );
   await printStates(session, best);
-  for (const { name, why } of best.report?.silent ?? [])
+  if (best.problem) await session.printLine(`no details of the members: ${best.problem}`);
+  for (const { name, why } of best.report.silent)
     await session.printLine(`${name} didn't respond: ${why}`);
   for (const change of best.node.pendingChanges) await printPending(session, change);
   await session.printLine("");
@@ -185,8 +189,15 @@ async function printStates(session: Session, { cluster, report }: Overview): Pro
   const { formatBytes } = await import("@kvcluster/client/health");
   const rows = cluster.members.map(({ name, role: given, healthy }) => {
     const role = name === cluster.leader?.name ? "leader" : given;
-    const own = report?.members.find((one) => one.name === name);
-    if (own === undefined) return [name, role, report ? session.paint("red", "unreachable") : "?"];
+    const own = report.members.find((one) => one.name === name);
+    if (own === undefined) {
+      const isDown = healthy === false || report.silent.some((one) => one.name === name);
+      return [
+        name,
+        role,
+        isDown ? session.paint("red", "unreachable") : healthy ? "connected" : "?",
+      ];
+    }
     const state = healthy === false ? "disconnected" : own.phase;
     return [
       ...[name, role, state === "serving" ? state : session.paint("red", state)],

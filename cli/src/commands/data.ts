@@ -175,7 +175,8 @@ async function showHistory(
 
 export function addDataCommands(program: Command, streams: CliStreams): void {
   program
-    .command("export [prefix]")
+    // No argument: `kv export FILE` would export nothing, and succeed.
+    .command("export")
     .description("print keys and values as JSON lines, all at the same revision")
     .option(...PREFIX_OPTION)
     .option("--start <key>", "first key of a range")

@@ -252,7 +252,7 @@ struct Lookups {
     if (threads < 2) return void(RunHere(db, options));
     long blocks_before = BlocksReadByThisThread();
     long count = was_cold ? RunInParallel(db, options, threads) : RunHere(db, options);
-    was_cold = BlocksReadByThisThread() - blocks_before >= kColdBlocksPerKey * count;
+    was_cold = BlocksReadByThisThread() - blocks_before >= kColdBlocksPerKey * std::max(count, 1L);
   }
 
   // Both return the number of keys that the calling thread has read.
@@ -270,6 +270,8 @@ struct Lookups {
       long count = 0;
       for (size_t at; (at = next++) < keys.size(); count++) {
         statuses[at] = db.Get(options, db.DefaultColumnFamily(), keys[at], &values[at]);
+        // The result ends before this key.
+        if (statuses[at].IsTimedOut()) break;
       }
       return count;
     };

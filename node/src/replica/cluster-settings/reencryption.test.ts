@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { endOf, noKeys, statusWith, summaryAt } from "../../../testing/replica/replica.ts";
 import { type ClusterSettings, type Reencryption, toRevision } from "../../kv/index.ts";
+import { toLogIndex } from "../../raft/index.ts";
 import { ReplicaError } from "../api.ts";
 import type { ReplicaSetup } from "../ports.ts";
 import {
@@ -149,12 +150,12 @@ test("after a failure that took long, the leader rests as after a slow success",
 });
 
 test("fast commands follow each other at once, but don't outrun the archive", async () => {
-  let [proposals, archivedIndex] = [0, 1];
+  let [proposals, archivedIndex] = [0, 1000];
   const record = { modRevision: toRevision(1), value: new Uint8Array(99) };
   const page = { type: "page", rows: [{ key: Buffer.from("a"), record }], more: true };
   const setup = {
     options: LIMITS,
-    takesValues: () => proposals < 100,
+    takesValues: () => proposals < 3000,
     keys: { ...noKeys, olderKeys: ["k1"], reseal: () => record.value },
     runtime: { monotonicMs: () => 20 * proposals, wallMs: () => 0, defer: queueMicrotask },
     storage: {
@@ -165,9 +166,9 @@ test("fast commands follow each other at once, but don't outrun the archive", as
   } as unknown as ReplicaSetup;
   const reencryption = { ...DONE, next: new Uint8Array(0) };
   const settings = { featureVersion: 1, sealingKey: { id: "k2", fingerprint: "f" }, reencryption };
-  const raft = statusWith({ role: "leader" });
+  const raft = () => statusWith({ role: "leader", lastIndex: toLogIndex(1000 + proposals) });
   const retirement = new KeyRetirement(setup, {
-    status: () => ({ raft, state: { ...summaryAt(9), settings }, ready: true }),
+    status: () => ({ raft: raft(), state: { ...summaryAt(9), settings }, ready: true }),
     propose: async () => proposals++,
     archivedIndex: () => archivedIndex,
   });
@@ -177,6 +178,9 @@ test("fast commands follow each other at once, but don't outrun the archive", as
     return proposals;
   };
   assert.deepEqual([await tick(), await tick()], [10, 10]);
-  archivedIndex += 10;
-  assert.equal(await tick(), 20);
+  archivedIndex += 2;
+  assert.equal(await tick(), 12, "it follows a slow archive at that one's speed");
+  archivedIndex = 1012;
+  proposals += 2000;
+  assert.equal(await tick(), 2012, "the entries of others count, too");
 });

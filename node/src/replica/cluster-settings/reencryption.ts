@@ -79,8 +79,8 @@ export class KeyRetirement {
   #unreadable: UnreadableValue | null = null;
   /** The key that seals while this node leads, and since when it has known that. */
   #sealing = { key: "", sinceMs: 0 };
-  /** What was proposed since the archive last made progress. */
-  #unarchived = { after: 0, bytes: 0 };
+  /** This node's commands that the archive lacks: the index before each, and its size. */
+  #unarchived: { readonly after: number; readonly bytes: number }[] = [];
 
   constructor(setup: ReplicaSetup, core: ReencryptionCore) {
     this.#setup = setup;
@@ -105,15 +105,16 @@ export class KeyRetirement {
     }
   }
 
-  /** Counts only this leader's own commands, so that the writes of clients can't stop it. */
+  /** The entries of clients and of former leaders can only be estimated, by their number. */
   #isAheadOfArchive(): boolean {
-    const archivedIndex = this.#core.archivedIndex?.();
-    if (archivedIndex === undefined) return false;
-    if (archivedIndex !== this.#unarchived.after) {
-      this.#unarchived = { after: archivedIndex, bytes: 0 };
-    }
+    const archivedIndex = this.#core.archivedIndex?.() ?? Number.POSITIVE_INFINITY;
+    this.#unarchived = this.#unarchived.filter(({ after }) => after >= archivedIndex);
+    const { firstIndex, lastIndex } = this.#core.status().raft;
+    if (archivedIndex >= lastIndex) return false;
     const { logBytes, logShare = 0 } = this.#setup.storage.stats();
-    return this.#unarchived.bytes * logShare > UNARCHIVED_SHARE_MAX * logBytes;
+    const own = this.#unarchived.reduce((sum, { bytes }) => sum + bytes, 0) / logBytes;
+    const all = (lastIndex - archivedIndex) / (lastIndex - firstIndex + 1);
+    return logShare * Math.min(1, Math.max(own, all)) > UNARCHIVED_SHARE_MAX;
   }
 
   #facts(nowMs: number): ReencryptionFacts {
@@ -170,7 +171,8 @@ export class KeyRetirement {
     this.#unreadable = null;
     const last = page.rows.at(-1);
     const next = page.more && last !== undefined ? Uint8Array.of(...last.key, 0) : null;
-    for (const { key, value } of values) this.#unarchived.bytes += key.length + value.length;
+    const bytes = values.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    this.#unarchived.push({ after: this.#core.status().raft.lastIndex, bytes });
     const done = { from, next, keys: page.rows.length };
     await this.#core.propose({ type: "reencrypt", startedAt, ...done, values });
   }
