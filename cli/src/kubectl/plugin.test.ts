@@ -291,7 +291,7 @@ test("the help of kubectl kv fits a terminal and names the cluster in each comma
   assert.equal(code, 0);
   assert.match(out, /^Usage: kubectl kv \[options\] <command> <cluster> /);
   assert.match(out, /^ {2}get \[key\] +print a value$/m);
-  assert.match((await plugin(["get", "--help"])).out, /^Usage: kubectl kv get .*<cluster> <key>/);
+  assert.match((await plugin(["get", "--help"])).out, /^Usage: kubectl kv get .*<cluster> \[key\]/);
   assert.deepEqual(
     out.split("\n").filter((line) => line.length > 80),
     [],

@@ -4,7 +4,7 @@ import { at, node, summaryAt, term } from "../../testing/replica/replica.ts";
 import { type Command, toRevision } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import { Housekeeping, type HousekeepingPorts } from "./housekeeping.ts";
-import type { StateSummary } from "./ports.ts";
+import type { StateSummary, StorageStats } from "./ports.ts";
 
 const limits = {
   logEntriesKept: 0,
@@ -27,6 +27,8 @@ function createBench() {
     handOvers: 0,
     hasSpace: true,
     isInstalling: false,
+    sizes: { logBytes: 0, stateBytes: 0 },
+    progress: [] as object[],
     retained: [] as number[],
     excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
     state: summaryAt(0) as StateSummary,
@@ -41,6 +43,7 @@ function createBench() {
         world.trims.push(index);
         world.endTrim = () => done({ index, term: term(1) });
       },
+      stats: () => world.sizes as StorageStats,
       excess: () => world.excess,
       retainHistory: (revision) => void world.retained.push(revision),
       hashAt: (_index, done) => done({ hash: 9, isCopy: false }),
@@ -51,7 +54,12 @@ function createBench() {
     differ: () => {},
     monotonicMs: () => world.nowMs,
     status: () =>
-      ({ role: world.role, progress: [], firstIndex: at(1), configuration }) as never as RaftStatus,
+      ({
+        role: world.role,
+        progress: world.progress,
+        firstIndex: at(1),
+        configuration,
+      }) as never as RaftStatus,
     state: () => world.state,
     oldestWriteMs: () => world.oldestWriteMs,
     snapshotInFlight: () => null,
@@ -191,4 +199,16 @@ test("the log isn't trimmed while a snapshot replaces it", () => {
   world.isInstalling = true;
   housekeeping.tick();
   assert.deepEqual(world.trims, []);
+});
+
+test("a large store keeps its log for a member that is down, until a snapshot costs less", () => {
+  const { world, housekeeping } = createBench();
+  world.state = summaryAt(5000);
+  world.progress = [{ id: node(2), matchIndex: 40, recentActive: false }];
+  for (const logBytes of [2e9, 3e9]) {
+    world.sizes = { logBytes, stateBytes: 1e10 };
+    housekeeping.tick();
+    world.endTrim();
+  }
+  assert.deepEqual(world.trims, [40, 5000]);
 });

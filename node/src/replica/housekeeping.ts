@@ -6,7 +6,12 @@ import { type Command, revisionStride, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
 import { HashCheck, type HashCheckPorts } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
-import { CatchingUp, type TrimLimits, trimTarget } from "./snapshots/log-trimming.ts";
+import {
+  CatchingUp,
+  isSnapshotCostly,
+  type TrimLimits,
+  trimTarget,
+} from "./snapshots/log-trimming.ts";
 
 /** Long reads can keep compacted history for this many grace periods. */
 const GRACE_PERIODS_MAX = 24;
@@ -20,7 +25,7 @@ export interface HousekeepingLimits extends TrimLimits {
 }
 
 export interface HousekeepingPorts extends HashCheckPorts {
-  readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt" | "retainHistory">;
+  readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt" | "retainHistory" | "stats">;
   /** False while the disk is almost full. */
   hasSpace(): boolean;
   state(): StateSummary;
@@ -134,6 +139,7 @@ export class Housekeeping {
       archivedIndex: this.#ports.archivedIndex?.(),
       snapshotInFlight: this.#ports.snapshotInFlight(),
       catchingUp: this.#catchingUp.followers(status, this.#ports.monotonicMs()),
+      isSnapshotCostly: this.#ports.hasSpace() && isSnapshotCostly(this.#ports.storage.stats()),
       excessIndex: this.#ports.storage.excess().logIndex,
     });
     if (target === null) return;

@@ -187,7 +187,7 @@ export interface Storage {
   ): void;
   /** Reads the state's hash at a checkpoint; null if it isn't applied yet or no longer kept. */
   hashAt(index: LogIndex, done: (report: HashReport | null) => void): void;
-  /** Makes the state durable up to its applied index, then drops the log up to `index`. */
+  /** Makes the applied state durable, then drops the log up to at most `index`. */
   compactLog(
     index: LogIndex,
     done: (compacted: { readonly index: LogIndex; readonly term: Term }) => void,

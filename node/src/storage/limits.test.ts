@@ -122,6 +122,17 @@ describe("limits of the store", () => {
     assert.equal(compact(test, 190), 150, "what is not applied stays");
   });
 
+  it("deletes a long log in steps, so that writes can go in between", () => {
+    const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, trimBytesMax: 1 });
+    for (let index = 2; index <= 6; index += 1)
+      append(test, [putEntry(index, { valueBytes: 20_000 })]);
+    apply(test, 6);
+    assert.deepEqual(
+      [6, 6, 6, 6].map((index) => compact(test, index)),
+      [2, 3, 4, 6],
+    );
+  });
+
   it("removes compacted history in the background while it goes on serving", () => {
     const test = openOn(newDisk(1));
     append(test, putEntries(2, 400));

@@ -180,11 +180,13 @@ export class LogAndState {
   /**
    * Forgets entries up to `index`. Files go when all their entries are forgotten, and only after
    * the state is durable; what is left at the front of the first one comes back after a restart.
+   * It stops early after `trimBytesMax`, and returns how far it got.
    */
   compactLog(index: LogIndex): { readonly index: LogIndex; readonly term: Term } {
+    const limit = this.log.trimLimit(this.#setup.options.trimBytesMax);
     const target = Math.max(
       this.#compactedIndex,
-      Math.min(index, this.#state.summary.appliedIndex),
+      Math.min(index, limit, this.#state.summary.appliedIndex),
     );
     const term = this.log.termAt(target) ?? this.log.baseTerm;
     if (this.log.canTrim(target)) {

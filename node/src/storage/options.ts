@@ -10,6 +10,8 @@ export interface StorageOptions extends HistorySegmentLimits {
   readonly segmentBytes: number;
   /** Size of the log's files above which the log is trimmed. */
   readonly logBytesMax: number;
+  /** Size of the log files that one trim deletes. Writes wait meanwhile. */
+  readonly trimBytesMax: number;
   /** Size of the history above which it is compacted. */
   readonly historyBytesMax: number;
   /** With less free disk space, a compaction flushes the engine to free its space immediately. */
@@ -37,6 +39,7 @@ const MIB = 1024 * 1024;
 export const STORAGE_DEFAULTS: StorageOptions = {
   segmentBytes: 16 * MIB,
   logBytesMax: 1024 * MIB,
+  trimBytesMax: 16 * MIB,
   historyBytesMax: 1024 * MIB,
   freeBytesLow: 0,
   freeBytesMin: 0,

@@ -38,6 +38,22 @@ export class CatchingUp {
   }
 }
 
+/** A snapshot of a smaller state takes seconds. */
+const LARGE_STATE_BYTES = 256 * 1024 * 1024;
+/** Applying a byte of the log costs about as much as this many bytes of a snapshot. */
+const LOG_COST = 4;
+
+/** Whether a member would catch up much sooner from the whole log than from a snapshot. */
+export function isSnapshotCostly({
+  logBytes,
+  stateBytes,
+}: {
+  readonly logBytes: number;
+  readonly stateBytes: number;
+}): boolean {
+  return stateBytes > Math.max(LARGE_STATE_BYTES, LOG_COST * logBytes);
+}
+
 export interface TrimLimits {
   readonly logEntriesKept: number;
   readonly logEntriesKeptMax: number;
@@ -51,6 +67,8 @@ export interface TrimFacts {
   readonly snapshotInFlight: LogIndex | null;
   /** Followers that have installed a snapshot and lag since. */
   readonly catchingUp: ReadonlySet<NodeId>;
+  /** The log then stays for every follower, also for one that is down. */
+  readonly isSnapshotCostly?: boolean;
   /** The log has too many bytes as long as it has this entry. */
   readonly excessIndex: number;
   /** With continuous backups: any member may have to archive the entries after this one. */
@@ -73,7 +91,10 @@ export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | nul
   }
   target = Math.max(target, appliedIndex - limits.logEntriesKeptMax);
   for (const { id, matchIndex } of status.progress) {
-    if (catchingUp.has(id)) target = Math.min(target, matchIndex);
+    // A new leader doesn't know how far a silent follower is.
+    const canUseLog = matchIndex === 0 || matchIndex >= status.firstIndex - 1;
+    if (catchingUp.has(id) || (facts.isSnapshotCostly && canUseLog))
+      target = Math.min(target, matchIndex);
   }
   if (snapshotInFlight !== null) target = Math.min(target, snapshotInFlight);
   target = Math.max(Math.min(target, facts.archivedIndex ?? target), excessIndex);

@@ -245,6 +245,17 @@ export class SegmentedLog {
     return this.read(from, Math.min(to, last), bytesMax);
   }
 
+  /** The highest index at which `trim` deletes at most `bytesMax`, or a single larger segment. */
+  trimLimit(bytesMax: number): number {
+    let bytes = 0;
+    for (const [at, { fileBytes }] of this.#segments.slice(0, -1).entries()) {
+      bytes += fileBytes;
+      const base = this.#baseOf(at);
+      if (bytes > bytesMax && base > this.baseIndex) return base;
+    }
+    return this.lastIndex;
+  }
+
   /** Whether `trim(index)` would drop anything. */
   canTrim(index: number): boolean {
     return this.#droppable(index) > 0;
