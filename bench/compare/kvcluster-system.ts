@@ -75,7 +75,8 @@ export async function startKvCluster(
   const endpoints = NODES.map((id) => `127.0.0.1:${HTTP_PORT_BASE + portOffset + id}`);
   const readyUrl = (member: number): string => `${scheme}://${endpoints[member]}/readyz`;
   const launcher = spawn(process.execPath, [program], {
-    env: { ...process.env, ...env, ...settings },
+    // A node would reject the test runner's variable as an unknown setting.
+    env: { ...process.env, KVCLUSTER_TEST_BUNDLES: undefined, ...env, ...settings },
     stdio: ["ignore", "pipe", "inherit"],
   });
   let printed = "";

@@ -30,7 +30,7 @@ export interface Step {
 }
 
 const FEW_KEYS = 10_000;
-const KEYS_PER_DELETE = 5000;
+const KEYS_PER_DELETE = 2000;
 const [ROUNDS, ROUND_MS] = [3, 15_000];
 
 const gigabytes = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`;
