@@ -341,6 +341,7 @@ function balancer(leader: object | null): Behaviour {
     const status = {
       ...versions,
       ...sizes,
+      alarms: [{ code: "DEMOTED", message: "read-only" }],
       ...{ name: "node-2", phase: "serving", uptimeSeconds: 1, clusterId: "c".repeat(32) },
       ...{ incarnation: "0".repeat(32), sealingKey: null, pendingChanges: [], config: {} },
     };
@@ -362,7 +363,7 @@ test("the status shows every member, also behind a balancer", async () => {
   const { code, out, err } = await kv(["status"], { env });
   assert.equal(code, 0, err);
   assert.match(out, /node-1 +leader +unreachable\nnode-2 +voter +serving +2 +3,000 +1\.3 MiB /);
-  assert.match(out, /node-1 didn't respond: it timed out/);
+  assert.match(out, /node-1 didn't respond: it timed out\nDEMOTED: read-only/);
   assert.ok(
     out.split("\n").every((line) => line.length <= 80),
     out,

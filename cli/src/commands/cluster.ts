@@ -143,6 +143,10 @@ async function printCluster(session: Session, responded: readonly Overview[]): P
   if (best.problem) await session.printLine(`no details of the members: ${best.problem}`);
   for (const { name, why } of best.report.silent)
     await session.printLine(`${name} didn't respond: ${why}`);
+  const alarms = responded.flatMap(({ node }) => node.alarms ?? []);
+  for (const text of new Set(alarms.map(({ code, message }) => `${code}: ${message}`)))
+    await session.printLine(text);
+  if (best.report.silent.length > 0) await session.printLine("kv check says what to do");
   for (const change of best.node.pendingChanges) await printPending(session, change);
   await session.printLine("");
 }
