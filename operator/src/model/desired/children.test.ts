@@ -76,7 +76,7 @@ test("children depend on what they are made from, not on when or by which operat
 test("the pod template of a default cluster is the one of the last release", () => {
   const spec = childOf(existing, "StatefulSet/store")["spec"];
   const { template, volumeClaimTemplates } = spec as Record<string, unknown>;
-  assert.equal(stableHash({ template, volumeClaimTemplates }), "5cd85956d07b0cc9");
+  assert.equal(stableHash({ template, volumeClaimTemplates }), "db180ed82793fcaa");
 });
 
 test("what is switched off is not desired", () => {

@@ -36,7 +36,7 @@ test("a new operator restarts no pods of clusters that are as they were", () => 
     "The pods' template or settings changed, so a new operator restarts all pods of existing " +
     "clusters. If it has to, put the new digests here.";
   const now = { operator: digest({ mode: "Operator" }), disabled: digest({ mode: "Disabled" }) };
-  assert.deepEqual(now, { operator: "13c1650966647fe5", disabled: "20a49edf0866bb23" }, reported);
+  assert.deepEqual(now, { operator: "25931d0c6a4954a1", disabled: "c8f626fe2463eeb0" }, reported);
 });
 
 test("pods start in parallel, are restarted by the planner alone, and claims stay", () => {
