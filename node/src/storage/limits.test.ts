@@ -121,7 +121,9 @@ describe("limits of the store", () => {
     assert.equal(compact(test, 60), 120, "what is forgotten stays forgotten");
     assert.equal(compact(test, 190), 150, "what is not applied stays");
   });
+});
 
+describe("removing old data", () => {
   it("deletes a long log in steps, so that writes can go in between", () => {
     const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, trimBytesMax: 1 });
     for (let index = 2; index <= 6; index += 1)

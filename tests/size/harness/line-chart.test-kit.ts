@@ -31,9 +31,12 @@ function axis(values: readonly number[], from: number, to: number) {
   };
 }
 
+function escapeXml(content: string): string {
+  return content.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
+}
+
 function text([x, y]: readonly [number, number], content: string | number, more = ""): string {
-  const escaped = content.toLocaleString("en").replaceAll("&", "&amp;").replaceAll("<", "&lt;");
-  return `<text x="${x}" y="${y}" ${more}>${escaped}</text>`;
+  return `<text x="${x}" y="${y}" ${more}>${escapeXml(content.toLocaleString("en"))}</text>`;
 }
 
 export function lineChart({ title, xLabel, series, marks = [] }: LineChart): string {
@@ -44,6 +47,7 @@ export function lineChart({ title, xLabel, series, marks = [] }: LineChart): str
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}"`,
     `viewBox="0 0 ${WIDTH} ${HEIGHT}" font-family="sans-serif" font-size="12" fill="#0f172a">`,
+    `<title>${escapeXml(title)}</title>`,
     '<rect width="100%" height="100%" fill="#fff"/>',
     text([16, 24], title, 'font-size="15" font-weight="bold"'),
     ...ys.ticks.flatMap((y) => [
