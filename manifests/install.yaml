@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 7053207776dd7309cbacf28d5588113d
+# chart a08b005387471c1e6ebd8405c2a5ed67
 ---
 apiVersion: v1
 kind: Namespace
@@ -1892,7 +1892,7 @@ spec:
                           type: integer
                           description: Cache of data blocks.
                           minimum: 1048576
-                          maximum: 68719476736
+                          maximum: 4293918720
                           format: int64
                         writeBufferBytes:
                           type: integer

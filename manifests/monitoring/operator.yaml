@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 7053207776dd7309cbacf28d5588113d
+# chart a08b005387471c1e6ebd8405c2a5ed67
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

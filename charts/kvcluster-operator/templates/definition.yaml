@@ -1626,7 +1626,7 @@ spec:
                           type: integer
                           description: Cache of data blocks.
                           minimum: 1048576
-                          maximum: 68719476736
+                          maximum: 4293918720
                           format: int64
                         writeBufferBytes:
                           type: integer

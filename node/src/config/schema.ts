@@ -196,7 +196,8 @@ const compactionSchema = section({
 const storageSchema = section({
   blockCacheBytes: bytes("Size of RocksDB's block cache.", {
     min: mebibyte,
-    max: 64 * gibibyte,
+    // RocksDB's binding takes the size modulo 2^32 (findings/rocksdb-cache-size-wraps.sh).
+    max: 4095 * mebibyte,
     default: 32 * mebibyte,
   }),
   writeBufferBytes: bytes("Size of RocksDB's write buffer (memtable).", {
@@ -358,7 +359,8 @@ const replicaSchema = section({
 const logSchema = section({
   snapshotCatchupEntries: number(
     "Number of applied Raft log entries kept so that a slow follower can catch up without a " +
-      "snapshot, like `--snapshot-catchup-entries` in etcd.",
+      "snapshot, like `--snapshot-catchup-entries` in etcd. Beyond 256 MiB, entries are kept " +
+      "only while a follower needs them.",
     {
       min: 0,
       max: 100_000_000,

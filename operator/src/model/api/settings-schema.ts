@@ -51,7 +51,10 @@ export const settingsSchema = Type.Object(
     storage: Type.Optional(
       Type.Object(
         {
-          blockCacheBytes: setting("Cache of data blocks.", { min: MEBIBYTE, max: 64 * 2 ** 30 }),
+          blockCacheBytes: setting("Cache of data blocks.", {
+            min: MEBIBYTE,
+            max: 4095 * MEBIBYTE,
+          }),
           writeBufferBytes: setting("Memory for writes that are not yet in a table file.", {
             min: MEBIBYTE,
             max: 2 ** 30,
