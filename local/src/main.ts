@@ -2,7 +2,12 @@
  * `make run`: starts the local cluster, shows how to use it, and runs until it gets a signal.
  */
 import { LaunchError, messageOf } from "./launch-error.ts";
-import { type LaunchSettings, readLaunchSettings, variablesHelp } from "./launch-settings.ts";
+import {
+  type LaunchSettings,
+  LOCAL_HOST,
+  readLaunchSettings,
+  variablesHelp,
+} from "./launch-settings.ts";
 import { Launcher } from "./launcher.ts";
 import { runSamples } from "./samples.ts";
 import {
@@ -55,9 +60,10 @@ async function showSamples({ address, token }: Launcher): Promise<void> {
   if (unexpected > 0) print(`${unexpected} of the samples got an unexpected response`);
 }
 
-function partsOf(launcher: Launcher, { dataDir }: LaunchSettings): Found {
+function partsOf(launcher: Launcher, { dataDir, etcdPortBase }: LaunchSettings): Found {
   const { address: balancer, consoleLink, tokenFile, caFile } = launcher;
-  return { balancer, consoleLink, tokenFile, caFile, dataDir, cwd: process.cwd() };
+  const etcdAddress = `${LOCAL_HOST}:${etcdPortBase}`;
+  return { balancer, etcdAddress, consoleLink, tokenFile, caFile, dataDir, cwd: process.cwd() };
 }
 
 async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promise<void> {
@@ -79,10 +85,10 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
 function showLive(live: LiveScreen, launcher: Launcher, settings: LaunchSettings): void {
   const parts = partsOf(launcher, settings);
   const dataDir = displayPath(parts.cwd, parts.dataDir);
-  const { consoleLink } = parts;
+  const { consoleLink, etcdAddress } = parts;
   const preparation = exportLine(parts);
   const nodes = launcher.nodeStates();
-  live.show(renderLiveStatus({ nodes, consoleLink, dataDir, preparation }));
+  live.show(renderLiveStatus({ nodes, consoleLink, etcdAddress, dataDir, preparation }));
 }
 
 async function main(): Promise<number> {

@@ -54,11 +54,13 @@ test("the status of five nodes fits a terminal of 80 × 24", () => {
   const lines = renderLiveStatus({
     nodes,
     consoleLink: `https://127.0.0.1:6500/console#code=${"x".repeat(32)}`,
+    etcdAddress: "127.0.0.1:2379",
     dataDir: ".data",
     preparation: [],
   }).map((line) => stripVTControlCharacters(line));
   assert.ok(lines.length < 24, `${lines.length} lines`);
   for (const line of lines) assert.ok(line.length <= 80, line);
+  assert.match(lines.join("\n"), /etcd's clients connect to 127\.0\.0\.1:2379/);
   const states = lines.flatMap(
     (line) => /● (not ready|ready|down)( +leader)?/.exec(line)?.[0] ?? [],
   );

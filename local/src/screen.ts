@@ -55,6 +55,8 @@ export interface LiveNode {
 export interface LiveStatusParts {
   readonly nodes: readonly LiveNode[];
   readonly consoleLink: string;
+  /** Where the balancer serves etcd's API, `host:port`. */
+  readonly etcdAddress: string;
   readonly dataDir: string;
   /** What a shell needs before `kv` finds the cluster. */
   readonly preparation: readonly string[];
@@ -66,7 +68,7 @@ function stateOf({ pid, isReady }: LiveNode): readonly ["green" | "yellow" | "re
 }
 
 export function renderLiveStatus(parts: LiveStatusParts): string[] {
-  const { nodes, consoleLink, dataDir, preparation } = parts;
+  const { nodes, consoleLink, etcdAddress, dataDir, preparation } = parts;
   const nameWidth = Math.max(...nodes.map(({ name }) => name.length));
   const rows = nodes.map((node) => {
     const [color, word] = stateOf(node);
@@ -88,6 +90,7 @@ export function renderLiveStatus(parts: LiveStatusParts): string[] {
     "    npx kv watch --prefix greet",
     "    npx kv lock demo -- sleep 10",
     "",
+    `  etcd's clients connect to ${etcdAddress}, as local-admin with the token.`,
     styleText("dim", `  Data, keys, logs and a token: ${dataDir}. Ctrl-C stops everything.`),
   ];
 }
@@ -95,6 +98,8 @@ export function renderLiveStatus(parts: LiveStatusParts): string[] {
 export interface ScreenParts {
   readonly nodes: readonly (LocalNode & { readonly pid: number | null })[];
   readonly balancer: string;
+  /** Where the balancer serves etcd's API, `host:port`. */
+  readonly etcdAddress: string;
   /** Signs a browser in, once. */
   readonly consoleLink: string;
   readonly token: string;
@@ -140,12 +145,20 @@ export function describeCluster(parts: ScreenParts): string[] {
   const rows = nodes.map((node) => [
     node.name,
     node.clientAddress,
+    `${LOCAL_HOST}:${node.etcdPort}`,
     node.peerAddress,
     `http://${LOCAL_HOST}:${node.metricsPort}/metrics`,
     String(node.pid ?? "-"),
   ]);
-  const header = ["", "HTTP", "peers", "metrics", "pid"];
-  const balancerRow = ["balancer", balancer, "", `${balancer}/balancer/status`, ""];
+  const header = ["", "HTTP", "etcd", "peers", "metrics", "pid"];
+  const balancerRow = [
+    "balancer",
+    balancer,
+    parts.etcdAddress,
+    "",
+    `${balancer}/balancer/status`,
+    "",
+  ];
   const cacert = caFile === null ? "" : ` --cacert ${shown(caFile)}`;
   const curl = `curl${cacert} -H "Authorization: Bearer $KV_TOKEN"`;
   return [
