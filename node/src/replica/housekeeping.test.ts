@@ -30,7 +30,7 @@ function createBench() {
     sizes: { logBytes: 0, stateBytes: 0 },
     progress: [] as object[],
     retained: [] as number[],
-    excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
+    excess: { logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 },
     state: summaryAt(0) as StateSummary,
     proposed: [] as Command[],
     trims: [] as number[],
@@ -131,7 +131,7 @@ test("a leader compacts the history that is not kept", () => {
 test("a leader compacts a history with too many bytes, whatever number is kept", async () => {
   const { world, housekeeping } = createBench();
   world.state = { ...summaryAt(4), revision: 4 as never };
-  world.excess = { logIndex: 0, historyRevision: 3, removedRevision: 0 };
+  world.excess = { logIndex: 0, catchUpIndex: 0, historyRevision: 3, removedRevision: 0 };
   world.nowMs = 999;
   housekeeping.tick();
   assert.deepEqual(world.proposed, []);

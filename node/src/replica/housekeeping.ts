@@ -133,6 +133,7 @@ export class Housekeeping {
   #trim(): void {
     if (this.#trimming || this.#ports.isInstalling()) return;
     const status = this.#ports.status();
+    const { logIndex, catchUpIndex } = this.#ports.storage.excess();
     const target = trimTarget(this.#limits, {
       status,
       appliedIndex: this.#ports.state().appliedIndex,
@@ -140,7 +141,8 @@ export class Housekeeping {
       snapshotInFlight: this.#ports.snapshotInFlight(),
       catchingUp: this.#catchingUp.followers(status, this.#ports.monotonicMs()),
       isSnapshotCostly: this.#ports.hasSpace() && isSnapshotCostly(this.#ports.storage.stats()),
-      excessIndex: this.#ports.storage.excess().logIndex,
+      excessIndex: logIndex,
+      catchUpIndex,
     });
     if (target === null) return;
     this.#trimming = true;

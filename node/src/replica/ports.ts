@@ -208,6 +208,8 @@ export interface Storage {
 export interface StorageExcess {
   /** The log is too large as long as it has this entry. */
   readonly logIndex: number;
+  /** The entries after this one are as large as what is kept for followers that may fall behind. */
+  readonly catchUpIndex: number;
   /** The history is too large until it is compacted at this revision; 0: it isn't. */
   readonly historyRevision: number;
   /** All compacted history before this revision has been deleted. */

@@ -65,6 +65,18 @@ it("a store reports at once that it's too large, since nothing may follow", () =
   assert.notEqual(test.storage.excess().historyRevision, 0);
 });
 
+it("a store reports at once that its log is longer than a restart should read", () => {
+  const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, catchUpBytesMax: 100_000 });
+  for (let index = 2; index <= 61; index += 1) {
+    append(test, [putEntry(index, { valueBytes: 10_000 })]);
+    apply(test, index);
+  }
+  test.runtime.run();
+  const { catchUpIndex, logIndex } = test.storage.excess();
+  assert.ok(catchUpIndex > 50 && catchUpIndex < 61, `${catchUpIndex}`);
+  assert.equal(logIndex, 0);
+});
+
 describe("limits of the store", () => {
   it("splits a group commit at its byte limit and responds to every append", () => {
     const test = watchedOn(newDisk(1));

@@ -134,9 +134,10 @@ export class LogAndState {
   }
 
   get excess(): StorageExcess {
-    const { logBytesMax, historyBytesMax } = this.#setup.options;
+    const { logBytesMax, catchUpBytesMax, historyBytesMax } = this.#setup.options;
     return {
       logIndex: this.log.indexBeyond(logBytesMax),
+      catchUpIndex: this.log.indexBeyond(catchUpBytesMax),
       historyRevision: this.#state.historyBeyond(historyBytesMax),
       removedRevision: this.#state.removedRevision,
     };

@@ -10,6 +10,8 @@ export interface StorageOptions extends HistorySegmentLimits {
   readonly segmentBytes: number;
   /** Size of the log's files above which the log is trimmed. */
   readonly logBytesMax: number;
+  /** Size of the log that is kept in case a follower falls behind. A restart reads all of it. */
+  readonly catchUpBytesMax: number;
   /** Size of the log files that one trim deletes. Writes wait meanwhile. */
   readonly trimBytesMax: number;
   /** Size of the history above which it is compacted. */
@@ -39,6 +41,7 @@ const MIB = 1024 * 1024;
 export const STORAGE_DEFAULTS: StorageOptions = {
   segmentBytes: 16 * MIB,
   logBytesMax: 1024 * MIB,
+  catchUpBytesMax: 256 * MIB,
   trimBytesMax: 16 * MIB,
   historyBytesMax: 1024 * MIB,
   freeBytesLow: 0,

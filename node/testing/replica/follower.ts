@@ -264,7 +264,7 @@ export class Follower {
       openSnapshot: () => assert.fail("nothing is sent"),
       beginInstall: (_, done) => done(sink),
       stats: () => ({ logBytes: 0, stateBytes: 0 }),
-      excess: () => ({ logIndex: 0, historyRevision: 0, removedRevision: 0 }),
+      excess: () => ({ logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 }),
     };
   }
 

@@ -29,6 +29,7 @@ export const SIMULATED_ROOT = "/data";
 export const SIMULATED_STORAGE: StorageOptions = {
   segmentBytes: 32 * 1024,
   logBytesMax: 1024 ** 3,
+  catchUpBytesMax: 256 * 1024 * 1024,
   trimBytesMax: 16 * 1024 ** 2,
   historyBytesMax: 1024 ** 3,
   freeBytesLow: 1024 ** 2,

@@ -24,6 +24,7 @@ function target(
     snapshot?: number;
     isCatchingUp?: boolean;
     excess?: number;
+    catchUp?: number;
   } = {},
 ): number | null {
   return trimTarget(limits, {
@@ -33,6 +34,7 @@ function target(
     } as never as RaftStatus,
     appliedIndex: at(appliedIndex),
     excessIndex: facts.excess ?? 0,
+    catchUpIndex: facts.catchUp ?? 0,
     snapshotInFlight: facts.snapshot === undefined ? null : at(facts.snapshot),
     catchingUp: new Set(facts.isCatchingUp === true ? [node(2)] : []),
   });
@@ -46,6 +48,19 @@ test("a few entries are not worth the work", () => {
   assert.equal(target(29), null);
   assert.equal(target(30), 20);
   assert.equal(target(200, { first: 180 }), null);
+});
+
+test("of large entries, fewer are kept, and a few are worth the work", () => {
+  assert.equal(target(200, { catchUp: 195 }), 195);
+  assert.equal(target(200, { first: 194, catchUp: 195 }), 195);
+  assert.equal(target(200, { first: 196, catchUp: 195 }), null);
+  assert.equal(target(200, { catchUp: 205 }), 200, "but no entry that isn't applied");
+});
+
+test("large entries stay while a follower needs them", () => {
+  assert.equal(target(200, { catchUp: 195, progress: [follower(150)] }), 150);
+  assert.equal(target(200, { catchUp: 195, first: 151, progress: [follower(150)] }), null);
+  assert.equal(target(200, { catchUp: 195, snapshot: 120 }), 120);
 });
 
 test("what a live follower still needs stays", () => {

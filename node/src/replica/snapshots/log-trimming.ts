@@ -71,21 +71,25 @@ export interface TrimFacts {
   readonly isSnapshotCostly?: boolean;
   /** The log has too many bytes as long as it has this entry. */
   readonly excessIndex: number;
+  /** This entry and the earlier ones stay only if a follower or the archive needs them now. */
+  readonly catchUpIndex?: number;
   /** With continuous backups: any member may have to archive the entries after this one. */
   readonly archivedIndex?: number | undefined;
 }
 
 /**
  * The index up to which the log may go, or null when it is not worth the work yet. Keeps
- * `logEntriesKept` applied entries; on a leader also what a live follower still needs, up to
- * `logEntriesKeptMax`: then a snapshot is faster. What follows a snapshot stays until its follower
- * has caught up, however many entries that are, or it would need one snapshot after the other. An
- * oversized log loses its oldest entries even if a follower or the archive needs them.
+ * `logEntriesKept` applied entries, or fewer large ones; on a leader also what a live follower
+ * still needs, up to `logEntriesKeptMax`: then a snapshot is faster. What follows a snapshot stays
+ * until its follower has caught up, however many entries that are, or it would need one snapshot
+ * after the other. An oversized log loses its oldest entries even if a follower or the archive
+ * needs them.
  */
 export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
   const excessIndex = Math.min(facts.excessIndex, appliedIndex);
-  let target = appliedIndex - limits.logEntriesKept;
+  const catchUpIndex = Math.min(facts.catchUpIndex ?? 0, appliedIndex);
+  let target = Math.max(appliedIndex - limits.logEntriesKept, catchUpIndex);
   for (const { matchIndex, recentActive } of status.progress) {
     if (recentActive) target = Math.min(target, matchIndex);
   }
@@ -99,6 +103,7 @@ export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | nul
   if (snapshotInFlight !== null) target = Math.min(target, snapshotInFlight);
   target = Math.max(Math.min(target, facts.archivedIndex ?? target), excessIndex);
   const trimmed = target - (status.firstIndex - 1);
-  const isWorthIt = trimmed >= limits.logTrimEntries || excessIndex >= status.firstIndex;
+  const isTooLarge = Math.max(excessIndex, catchUpIndex) >= status.firstIndex;
+  const isWorthIt = trimmed >= limits.logTrimEntries || (isTooLarge && trimmed > 0);
   return isWorthIt ? toLogIndex(target) : null;
 }

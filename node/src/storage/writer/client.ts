@@ -72,7 +72,7 @@ export class WriterClient implements Storage, UsageMeter {
   #gauges: StorageGauges = {
     logBytes: 0,
     stateBytes: 0,
-    excess: { logIndex: 0, historyRevision: 0, removedRevision: 0 },
+    excess: { logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 },
     usage: null,
   };
   #usage: readonly PrefixUsage[] = NO_USAGE;

@@ -58,7 +58,7 @@ export class Writer {
   #isWritingBack = false;
   #gaugesAtMs = Number.NEGATIVE_INFINITY;
   /** As reported last. */
-  #excess: StorageExcess = { logIndex: 0, historyRevision: 0, removedRevision: 0 };
+  #excess: StorageExcess = { logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 };
   /** The count that was reported as a whole. */
   #countedUsage: StateMachine["usage"] = null;
   #removedAtMs = Number.NEGATIVE_INFINITY;
@@ -294,9 +294,10 @@ export class Writer {
     const { usage } = this.#data.state;
     if (usage !== this.#countedUsage && usage?.isReading !== true) return true;
     if (this.#ports.monotonicMs() - this.#gaugesAtMs >= GAUGES_EVERY_MS) return true;
-    const { logIndex, historyRevision, removedRevision } = this.#data.excess;
+    const { logIndex, catchUpIndex, historyRevision, removedRevision } = this.#data.excess;
     const reported = this.#excess;
     if (removedRevision > reported.removedRevision) return true;
+    if (catchUpIndex > reported.catchUpIndex) return true;
     return logIndex > reported.logIndex || historyRevision > reported.historyRevision;
   }
 
