@@ -71,6 +71,14 @@ export interface EngineBatch {
   readonly bytes: number;
 }
 
+/** Fills an empty engine. Until `finish`, any of the rows may be missing. */
+export interface EngineLoader {
+  /** Keys must be in ascending order. Bytes are copied at once. */
+  put(key: Uint8Array, value: Uint8Array): void;
+  /** Makes all rows visible. They're durable after the next synced write. */
+  finish(): void;
+}
+
 export interface WriteOptions {
   /** true: this batch and all before it are durable when `write` returns. */
   readonly sync: boolean;
@@ -89,6 +97,8 @@ export interface Engine {
   iterate(range: EngineRange): EngineIterator;
   /** An empty batch of this engine. */
   createBatch(): EngineBatch;
+  /** A faster way to fill an empty engine. Closing the engine abandons an unfinished load. */
+  createLoader(): EngineLoader;
   /** Writes the batch atomically and clears it for reuse. */
   write(batch: EngineBatch, options: WriteOptions): void;
   /**

@@ -4,10 +4,12 @@
  * revision, history/ keeps and compacts old versions, and snapshot/ exports and imports the state.
  */
 
+export { createBatchLoader } from "./batch-loader.ts";
 export type {
   Engine,
   EngineBatch,
   EngineIterator,
+  EngineLoader,
   EngineRange,
   EngineRow,
   WriteOptions,

@@ -26,6 +26,7 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/snapshot.h>
+#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 #include <sys/resource.h>
 #endif
@@ -435,6 +436,48 @@ napi_value Write(const Call& call) {
   return nullptr;
 }
 
+struct Table {
+  static constexpr napi_type_tag kTag = {0x6b76636c75737465, 3};
+  std::string path;
+  std::unique_ptr<rocksdb::SstFileWriter> writer;
+
+  rocksdb::SstFileWriter& Writer() const {
+    Require(writer != nullptr, "the table is closed");
+    return *writer;
+  }
+};
+
+napi_value CreateTable(const Call& call) {
+  auto table = std::make_unique<Table>();
+  table->path = ToSlice(call.Buffer(1)).ToString();
+  table->writer = std::make_unique<rocksdb::SstFileWriter>(
+      rocksdb::EnvOptions(), DatabaseOf(call).db->GetOptions(), /*column_family=*/nullptr,
+      /*invalidate_page_cache=*/false);
+  Check(table->writer->Open(table->path));
+  return call.Wrap(std::move(table));
+}
+
+napi_value AddToTable(const Call& call) {
+  Bytes value = call.Buffer(2);
+  const char* data = value.empty() ? "" : reinterpret_cast<char*>(value.data());
+  Check(call.Unwrap<Table>(0).Writer().Put(ToSlice(call.Buffer(1)), {data, value.size()}));
+  return nullptr;
+}
+
+napi_value IngestTable(const Call& call) {
+  Table& table = call.Unwrap<Table>(1);
+  Check(table.Writer().Finish());
+  rocksdb::IngestExternalFileOptions options;
+  options.move_files = true;
+  Check(DatabaseOf(call).db->IngestExternalFile({table.path}, options));
+  return nullptr;
+}
+
+napi_value CloseTable(const Call& call) {
+  call.Unwrap<Table>(0).writer.reset();
+  return nullptr;
+}
+
 napi_value StartFlush(const Call& call) {
   rocksdb::FlushOptions options;
   options.wait = false;
@@ -462,7 +505,7 @@ napi_value Reopen(const Call& call) {
 #endif
 
 // Must match `INTERFACE_VERSION` in addon.ts.
-constexpr uint32_t kInterfaceVersion = 2;
+constexpr uint32_t kInterfaceVersion = 3;
 
 }  // namespace
 
@@ -483,6 +526,10 @@ NAPI_MODULE_INIT() {
       Export<SkipDeleted>("skipDeleted"),
       Export<CloseScan>("closeScan"),
       Export<Write>("write"),
+      Export<CreateTable>("createTable"),
+      Export<AddToTable>("addToTable"),
+      Export<IngestTable>("ingestTable"),
+      Export<CloseTable>("closeTable"),
       Export<StartFlush>("startFlush"),
       Export<Reopen>("reopen"),
 #endif

@@ -5,10 +5,12 @@
 import module from "node:module";
 
 /** Raise it with any change of the functions, so that an older build is ignored. */
-const INTERFACE_VERSION = 2;
+const INTERFACE_VERSION = 3;
 
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
+/** A table file that is being written. */
+export type Table = { readonly __native: "table" };
 
 /** The arguments are those of `Gcm` (crypto/gcm.ts). */
 type Crypt = (cipher: Cipher, ...buffers: [Uint8Array, Uint8Array, Uint8Array]) => boolean;
@@ -40,6 +42,13 @@ export interface StorageAddon {
   closeScan(scan: Scan): void;
   /** Writes a batch in RocksDB's own format. */
   write(database: bigint, batch: Uint8Array, syncs: 0 | 1): void;
+  /** Creates a file with the database's options, or replaces it. */
+  createTable(database: bigint, path: Uint8Array): Table;
+  /** Keys must be in ascending order. */
+  addToTable(table: Table, key: Uint8Array, value: Uint8Array): void;
+  /** Syncs the file and moves it into the database. It must have a row. */
+  ingestTable(database: bigint, table: Table): void;
+  closeTable(table: Table): void;
   /** Flushes the memtables in the background. */
   startFlush(database: bigint): void;
   /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */

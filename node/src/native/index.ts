@@ -1,2 +1,2 @@
 /** The optional native add-on. */
-export { addon, type CipherAddon, type StorageAddon } from "./addon.ts";
+export { addon, type CipherAddon, type StorageAddon, type Table } from "./addon.ts";

@@ -67,6 +67,21 @@ const cases: Readonly<Record<string, (engine: Engine) => void>> = {
     engine.write(batch, { sync: false });
     assert.deepEqual(walk(engine, all), []);
   },
+  "a loader copies its rows, and later writes replace them": (engine) => {
+    const loader = engine.createLoader();
+    const value = bytes("1");
+    loader.put(bytes("b"), value);
+    value[0] = 0;
+    loader.put(bytes("b\0"), bytes(""));
+    loader.put(bytes("c"), bytes("3"));
+    loader.finish();
+    put(engine, { a: "0", c: "4" }, true);
+    assert.deepEqual(walk(engine, all), ["a=0", "b=1", "b\0=", "c=4"]);
+  },
+  "a loader may have no rows": (engine) => {
+    engine.createLoader().finish();
+    assert.deepEqual(walk(engine, all), []);
+  },
   "a row counts its increments, and a walk sees those before it": (engine) => {
     const countOf = (row: Uint8Array | undefined): bigint =>
       Buffer.from(row ?? assert.fail("no row")).readBigUInt64LE();

@@ -3,6 +3,7 @@ import type {
   Engine,
   EngineBatch,
   EngineIterator,
+  EngineLoader,
   EngineRange,
   EngineRow,
   WriteOptions,
@@ -52,6 +53,10 @@ export class InterleavedEngine implements Engine {
 
   createBatch(): EngineBatch {
     return this.#engine.createBatch();
+  }
+
+  createLoader(): EngineLoader {
+    return this.#engine.createLoader();
   }
 
   write(batch: EngineBatch, options: WriteOptions): void {

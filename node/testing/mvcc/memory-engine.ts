@@ -4,10 +4,12 @@
  * and crash points cheap.
  */
 import sortedBTree from "sorted-btree";
+import { createBatchLoader } from "../../src/mvcc/batch-loader.ts";
 import type {
   Engine,
   EngineBatch,
   EngineIterator,
+  EngineLoader,
   EngineRange,
   EngineRow,
   WriteOptions,
@@ -106,6 +108,10 @@ export class MemoryEngine implements Engine {
 
   createBatch(): EngineBatch {
     return new MemoryBatch();
+  }
+
+  createLoader(): EngineLoader {
+    return createBatchLoader(this);
   }
 
   write(batch: EngineBatch, options: WriteOptions): void {

@@ -134,20 +134,84 @@ function emptyEventBlock(revision: Revision): EngineRow {
 /** Limits the work for one chunk while many rows are omitted. The chunk may then be empty. */
 const BATCHES_PER_CHUNK_MAX = 32;
 const LENGTHS_BYTES = 8;
+const lengths = Buffer.alloc(LENGTHS_BYTES);
+
+/** Joins rows into one byte stream, and cuts it into payloads. A value can fill 256 of them. */
+class Payloads {
+  readonly #source: ExportedRows;
+  /** Reused, because a buffer for each payload would keep the garbage collector busy. */
+  readonly #payload: Buffer;
+  #batch: readonly EngineRow[] = [];
+  /** The position of the next row in the batch, and how much of it is in earlier payloads. */
+  #next = 0;
+  #copied = 0;
+  /** Complete rows so far. */
+  rows = 0;
+
+  constructor(source: ExportedRows, bytesMax: number) {
+    this.#source = source;
+    this.#payload = Buffer.allocUnsafeSlow(bytesMax);
+  }
+
+  /** Returns null at the end. The result is valid until the next call. */
+  next(): Uint8Array | null {
+    let end = 0;
+    for (let batches = 0; end < this.#payload.length && batches < BATCHES_PER_CHUNK_MAX; ) {
+      const row = this.#batch[this.#next];
+      if (row !== undefined) {
+        end = this.#copy(row, end);
+        continue;
+      }
+      const batch = this.#source.next();
+      if (batch === null) return end === 0 ? null : this.#payload.subarray(0, end);
+      [this.#batch, this.#next] = [batch, 0];
+      batches += 1;
+    }
+    return this.#payload.subarray(0, end);
+  }
+
+  close(): void {
+    this.#batch = [];
+    this.#source.close();
+  }
+
+  /** Copies as much of a row as fits. Returns the new end of the payload. */
+  #copy({ key, value }: EngineRow, at: number): number {
+    const rowBytes = LENGTHS_BYTES + key.length + value.length;
+    const end = Math.min(at + rowBytes - this.#copied, this.#payload.length);
+    lengths.writeUInt32BE(key.length, 0);
+    lengths.writeUInt32BE(value.length, 4);
+    const start = at - this.#copied;
+    this.#place(lengths, start, at);
+    this.#place(key, start + LENGTHS_BYTES, at);
+    this.#place(value, start + LENGTHS_BYTES + key.length, at);
+    this.#copied += end - at;
+    if (this.#copied === rowBytes) {
+      this.#copied = 0;
+      this.#next += 1;
+      this.rows += 1;
+    }
+    return end;
+  }
+
+  /** Puts bytes at `position`, except for those before `from` or beyond the payload's end. */
+  #place(bytes: Uint8Array, position: number, from: number): void {
+    const first = Math.max(0, from - position);
+    const last = Math.min(bytes.length, this.#payload.length - position);
+    if (first >= last) return;
+    const part = last - first === bytes.length ? bytes : bytes.subarray(first, last);
+    this.#payload.set(part, position + first);
+  }
+}
 
 /** An open snapshot or backup, in the format of format.ts. */
 export class SnapshotExport {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;
   readonly #header: SnapshotHeader;
-  readonly #rows: ExportedRows;
-  readonly #payloadBytesMax: number;
+  readonly #payloads: Payloads;
   #stage: ChunkKind | "ended" | "closed" = "header";
   #sequence = 0;
-  /** Rows read but not sent, as bytes; at most one batch and one row. */
-  #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
-  #rowCount = 0;
   #rowBytes = 0;
   #crc = 0;
 
@@ -156,7 +220,6 @@ export class SnapshotExport {
     summary: StateSummary,
     options: ConfigurationState & { readonly payloadBytesMax: number },
   ) {
-    this.#payloadBytesMax = options.payloadBytesMax;
     this.metadata = {
       index: summary.appliedIndex,
       term: summary.appliedTerm,
@@ -166,7 +229,7 @@ export class SnapshotExport {
     this.revision = summary.revision;
     const { featureVersion } = summary.settings;
     this.#header = { metadata: this.metadata, ...summary, featureVersion };
-    this.#rows = rows;
+    this.#payloads = new Payloads(rows, options.payloadBytesMax);
   }
 
   /** The next chunk, null after the last. @throws StorageError CORRUPT for a damaged block */
@@ -181,7 +244,11 @@ export class SnapshotExport {
         this.#stage = "ended";
         return this.#chunk(
           "trailer",
-          encodeSnapshotTrailer({ rows: this.#rowCount, bytes: this.#rowBytes, crc: this.#crc }),
+          encodeSnapshotTrailer({
+            rows: this.#payloads.rows,
+            bytes: this.#rowBytes,
+            crc: this.#crc,
+          }),
         );
       case "ended":
         return null;
@@ -193,48 +260,18 @@ export class SnapshotExport {
   /** Must be called: an open export keeps old data on the disk. */
   close(): void {
     this.#stage = "closed";
-    this.#waiting = [];
-    this.#rows.close();
+    this.#payloads.close();
   }
 
   #rowsChunk(): Uint8Array | null {
-    const isAtEnd = this.#read();
-    if (isAtEnd && this.#waitingBytes === 0) {
+    const payload = this.#payloads.next();
+    if (payload === null) {
       this.#stage = "trailer";
       return this.next();
     }
-    const payloadBytes = Math.min(this.#waitingBytes, this.#payloadBytesMax);
-    const payload = Buffer.concat(this.#waiting, payloadBytes);
-    this.#waiting = withoutFirst(this.#waiting, payloadBytes);
-    this.#waitingBytes -= payloadBytes;
     this.#rowBytes += payload.length;
     this.#crc = crc32(payload, this.#crc);
     return this.#chunk("rows", payload);
-  }
-
-  /** Reads rows for the next chunk. @returns true after the last row */
-  #read(): boolean {
-    for (let count = 0; count < BATCHES_PER_CHUNK_MAX; count += 1) {
-      if (this.#waitingBytes >= this.#payloadBytesMax) break;
-      const rows = this.#rows.next();
-      if (rows === null) return true;
-      this.#take(rows);
-    }
-    return false;
-  }
-
-  #take(rows: readonly EngineRow[]): void {
-    const lengths = new Uint8Array(LENGTHS_BYTES * rows.length);
-    const view = new DataView(lengths.buffer);
-    let at = 0;
-    for (const { key, value } of rows) {
-      view.setUint32(at, key.length);
-      view.setUint32(at + 4, value.length);
-      this.#waiting.push(lengths.subarray(at, at + LENGTHS_BYTES), key, value);
-      this.#waitingBytes += LENGTHS_BYTES + key.length + value.length;
-      at += LENGTHS_BYTES;
-    }
-    this.#rowCount += rows.length;
   }
 
   #chunk(kind: ChunkKind, payload: Uint8Array): Uint8Array {
@@ -242,15 +279,4 @@ export class SnapshotExport {
     this.#sequence += 1;
     return chunk;
   }
-}
-
-/** What follows the first bytes of `pieces`. Nothing is copied: a value can fill 256 chunks. */
-function withoutFirst(pieces: readonly Uint8Array[], bytes: number): Uint8Array[] {
-  let end = 0;
-  const cutAt = pieces.findIndex((piece) => {
-    end += piece.length;
-    return end > bytes;
-  });
-  const cut = pieces[cutAt];
-  return cut === undefined ? [] : [cut.subarray(bytes - end), ...pieces.slice(cutAt + 1)];
 }

@@ -7,20 +7,19 @@ import { DecodeError, NewerVersionError } from "../../codec/index.ts";
 import { TAG_END, TAG_KEY, TAG_META } from "../../kv/index.ts";
 import { encodeConfiguration, type SnapshotMetadata } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import type { Engine, EngineBatch, EngineRow } from "../engine.ts";
+import type { Engine, EngineLoader, EngineRow } from "../engine.ts";
 import { newerVersion } from "../errors.ts";
 import { StateMachine } from "../state-machine.ts";
 import { SnapshotDecoder } from "./decoder.ts";
 import type { SnapshotHeader } from "./format.ts";
 
-const BATCH_BYTES_MAX = 1024 * 1024;
 /** More rows of meta data than any version writes. */
 const META_ROWS_MAX = 1024;
 
 /** Imports one snapshot or backup: call `write` for each chunk, then `finish`. */
 export class SnapshotImport {
   readonly #engine: Engine;
-  readonly #batch: EngineBatch;
+  readonly #loader: EngineLoader;
   readonly #announced: SnapshotMetadata | null;
   readonly #onRow: (row: EngineRow) => void;
   readonly #decoder = new SnapshotDecoder();
@@ -40,7 +39,7 @@ export class SnapshotImport {
     onRow: (row: EngineRow) => void = () => undefined,
   ) {
     this.#engine = engine;
-    this.#batch = engine.createBatch();
+    this.#loader = engine.createLoader();
     this.#announced = metadata;
     this.#onRow = onRow;
   }
@@ -63,8 +62,10 @@ export class SnapshotImport {
   finish(): StateSummary | null {
     const { header, isComplete } = this.#decoder;
     if (this.#isDead || !isComplete || header === null || this.#keys !== header.keys) return null;
-    for (const { key, value } of this.#meta) this.#batch.put(key, value);
-    this.#engine.write(this.#batch, { sync: true });
+    this.#loader.finish();
+    const batch = this.#engine.createBatch();
+    for (const { key, value } of this.#meta) batch.put(key, value);
+    this.#engine.write(batch, { sync: true });
     this.#isDead = true;
     const { summary } = StateMachine.open(this.#engine);
     return isSame(summary, header) ? summary : null;
@@ -105,8 +106,7 @@ export class SnapshotImport {
     }
     this.#onRow(row);
     if (tag === TAG_KEY) this.#keys += 1;
-    this.#batch.put(row.key, row.value);
-    if (this.#batch.bytes >= BATCH_BYTES_MAX) this.#engine.write(this.#batch, { sync: false });
+    this.#loader.put(row.key, row.value);
   }
 }
 

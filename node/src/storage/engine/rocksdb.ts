@@ -18,13 +18,15 @@ import type {
   Engine,
   EngineBatch,
   EngineIterator,
+  EngineLoader,
   EngineRange,
   EngineRow,
   WriteOptions,
 } from "../../mvcc/index.ts";
-import { corrupt, StorageError } from "../../mvcc/index.ts";
+import { corrupt, createBatchLoader, StorageError } from "../../mvcc/index.ts";
 import { addon } from "../../native/index.ts";
 import { RocksBatch } from "./rocksdb-batch.ts";
+import { RocksLoader } from "./rocksdb-loader.ts";
 import {
   createReads,
   type DatabaseContext,
@@ -139,19 +141,27 @@ export class RocksEngine implements Engine {
   /** Of the thread that writes; null in those that only read. */
   readonly #log: RocksWal | null;
   readonly #flushBytes: number;
+  /** Of the thread that writes, if it has the native add-on. */
+  readonly #loader: RocksLoader | null;
   readonly #iterators = new Set<RocksIterator>();
   #isClosed = false;
 
   private constructor(
     path: string,
     context: DatabaseContext,
-    writer: { readonly log: RocksWal; readonly flushBytes: number } | null,
+    writer: {
+      readonly log: RocksWal;
+      readonly flushBytes: number;
+      readonly tableBytes: number;
+    } | null,
   ) {
     this.path = path;
     this.#context = context;
     this.#reads = createReads(context, addon.storage);
     this.#log = writer?.log ?? null;
     this.#flushBytes = writer?.flushBytes ?? 0;
+    const target = writer && { path, handle: () => this.handle, tableBytes: writer.tableBytes };
+    this.#loader = target && addon.storage && new RocksLoader(addon.storage, target);
   }
 
   /**
@@ -179,7 +189,9 @@ export class RocksEngine implements Engine {
         mergeOperator: "uint64add",
       });
       const flushBytes = tune(context, options);
-      return new RocksEngine(path, context, { log: new RocksWal(path), flushBytes });
+      // As large as the files that RocksDB's merges write.
+      const tableBytes = options.memtableBytes / 8;
+      return new RocksEngine(path, context, { log: new RocksWal(path), flushBytes, tableBytes });
     } catch (cause) {
       throw toStorageError(path, "open the state", cause);
     }
@@ -222,6 +234,24 @@ export class RocksEngine implements Engine {
 
   createBatch(): EngineBatch {
     return new RocksBatch(addon.storage);
+  }
+
+  createLoader(): EngineLoader {
+    this.#writableLog();
+    const loader = this.#loader;
+    if (loader === null) return createBatchLoader(this);
+    const load = (step: () => void): void => {
+      this.#assertOpen();
+      try {
+        step();
+      } catch (cause) {
+        throw toStorageError(this.path, "write a table file", cause);
+      }
+    };
+    return {
+      put: (key, value) => load(() => loader.put(key, value)),
+      finish: () => load(() => loader.finish()),
+    };
   }
 
   write(batch: EngineBatch, options: WriteOptions): void {
@@ -283,6 +313,7 @@ export class RocksEngine implements Engine {
     this.#isClosed = true;
     for (const iterator of [...this.#iterators]) iterator.close();
     if (this.#log === null) return;
+    this.#loader?.close();
     this.#log.close();
     try {
       await closeDatabase(this.#context);
