@@ -13,7 +13,7 @@ import { MIB } from "../../integration/harness/memory-limit.test-kit.ts";
 import { choosePort } from "../../integration/harness/ports.test-kit.ts";
 import { diskBytes } from "../harness/usage.test-kit.ts";
 
-const SIZES = (process.env["SIZES"] || "1000,1500,2250,3400,5000").split(",").map(Number);
+const SIZES = (process.env["SIZES"] || "650,1000,1500,2250,3400,5000").split(",").map(Number);
 const P99_MS_MAX = 1000;
 
 export const STORES = ["KVCluster", "etcd"] as const;

@@ -13,6 +13,7 @@ export const PATIENTLY: WaitOptions = { withinMs: 90 * 60_000, everyMs: 1000 };
 
 const SETTINGS: Settings = {
   raft: { electionTimeoutMs: 700 },
+  auth: { reloadMs: 2000 },
   // A tenth of a volume of 30 GiB, as by default. The old key's history would stay for an hour.
   compaction: { historyBytesMax: 3072 * MIB, oldKeyRetentionMs: 0 },
   log: { bytesMax: 3072 * MIB },
