@@ -469,7 +469,15 @@ napi_value IngestTable(const Call& call) {
   Check(table.Writer().Finish());
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
-  Check(DatabaseOf(call).db->IngestExternalFile({table.path}, options));
+  rocksdb::DB& db = *DatabaseOf(call).db;
+  rocksdb::Status status = db.IngestExternalFile({table.path}, options);
+  // RocksDB moves the file with a hard link, and doesn't expect EPERM where there are none.
+  if (status.ToString().find("while link file") != std::string::npos) {
+    options.move_files = false;
+    Check(db.IngestExternalFile({table.path}, options));
+    status = db.GetEnv()->DeleteFile(table.path);
+  }
+  Check(status);
   return nullptr;
 }
 
