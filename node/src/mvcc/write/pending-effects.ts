@@ -335,7 +335,14 @@ export class PendingEffects implements StateView, EffectSink {
     const isDetached = previous.value === null;
     const stored = isDetached ? detach(record) : record;
     if (isDetached) this.#batch.put(valueKey(key, record.modRevision), value);
-    this.#batch.put(currentKey(key), encodeRecord(stored));
+    const { scratch, bytes } = this.#reserve(key, stored, undefined);
+    const recordEnd = writeRecord(scratch, 0, stored);
+    bytes[recordEnd] = TAG_KEY;
+    bytes.set(key, recordEnd + 1);
+    this.#batch.put(
+      scratch.slice(SLICES.key, recordEnd, recordEnd + 1 + key.length),
+      scratch.slice(SLICES.record, 0, recordEnd),
+    );
     this.#overlay.change(key, stored);
   }
 
