@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart a08b005387471c1e6ebd8405c2a5ed67
+# chart b5a9766da5a14e0e3e83767546b10b54
 ---
 apiVersion: v1
 kind: Namespace
@@ -1783,7 +1783,7 @@ spec:
                       format: int32
                     snapshotCatchupEntries:
                       type: integer
-                      description: Log entries kept for followers that lag, before a snapshot is sent.
+                      description: Log entries kept for followers that lag, before a snapshot is sent. Fewer if they're large.
                       minimum: 100
                       maximum: 100000
                       default: 10000

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart a08b005387471c1e6ebd8405c2a5ed67
+# chart b5a9766da5a14e0e3e83767546b10b54
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

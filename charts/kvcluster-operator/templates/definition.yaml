@@ -1517,7 +1517,7 @@ spec:
                       format: int32
                     snapshotCatchupEntries:
                       type: integer
-                      description: Log entries kept for followers that lag, before a snapshot is sent.
+                      description: Log entries kept for followers that lag, before a snapshot is sent. Fewer if they're large.
                       minimum: 100
                       maximum: 100000
                       default: 10000

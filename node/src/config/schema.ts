@@ -359,8 +359,8 @@ const replicaSchema = section({
 const logSchema = section({
   snapshotCatchupEntries: number(
     "Number of applied Raft log entries kept so that a slow follower can catch up without a " +
-      "snapshot, like `--snapshot-catchup-entries` in etcd. Beyond 256 MiB, entries are kept " +
-      "only while a follower needs them.",
+      "snapshot, like `--snapshot-catchup-entries` in etcd. Fewer are kept if they exceed " +
+      "256 MiB for each 10,000, unless the leader knows of a follower that lacks them.",
     {
       min: 0,
       max: 100_000_000,

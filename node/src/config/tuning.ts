@@ -143,6 +143,10 @@ const rules = {
     snapshotCatchupEntriesMax: derived("log.snapshotCatchupEntries", ({ log }) =>
       Math.max(100_000, log.snapshotCatchupEntries),
     ),
+    /** Size of the entries kept in case a follower falls behind. A restart reads them all. */
+    snapshotCatchupBytes: derived("log.snapshotCatchupEntries", ({ log }) =>
+      Math.ceil(256 * MIB * Math.max(1, log.snapshotCatchupEntries / 10_000)),
+    ),
     /** Minimum number of entries to delete when the log is trimmed. */
     trimEntries: fixed(5000, "log.snapshotCatchupEntries"),
     /** Concurrent snapshots to followers. */

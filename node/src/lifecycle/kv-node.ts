@@ -600,6 +600,7 @@ export class KvNode implements NodeService {
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
         segmentBytes: config.log.segmentBytes,
+        catchUpBytesMax: config.log.snapshotCatchupBytes,
         recordCacheBytes,
       },
       rocks: {

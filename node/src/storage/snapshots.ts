@@ -69,7 +69,7 @@ export class Installation implements InstallationTarget {
   /** @returns null if the snapshot is incomplete, or the disk is too full */
   finish(): StateSummary | null {
     const summary = this.#ifItFits(() => this.#import.finish());
-    // RocksDB merges the new files meanwhile, which needs their size once more.
+    // RocksDB may still be merging the new files, which needs their size once more.
     return summary && this.#ifItFits(() => summary);
   }
 

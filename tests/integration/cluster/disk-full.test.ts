@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
+import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
 import { runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
 import type { Settings, TestNode } from "../harness/node.test-kit.ts";
@@ -198,3 +199,24 @@ diskTest(
     t.diagnostic(await verify(cluster, load));
   },
 );
+
+test("a load that fills the disk reports it, and frees its space afterwards", async (t) => {
+  if (process.getuid?.() !== 0) {
+    t.skip("only root may mount a file system");
+    return;
+  }
+  const disk = new SmallDisk();
+  t.after(() => disk.remove());
+  disk.mount(7 * MIB);
+  const engine = await RocksEngine.open(disk.data, ROCKS_DEFAULTS);
+  const loader = engine.createLoader();
+  const load = (): void => {
+    for (let n = 0; n < 100; n += 1) loader.put(Uint8Array.of(n), Buffer.alloc(MIB / 8));
+  };
+  assert.throws(load, { code: "DISK_FULL" });
+  // RocksDB may report the full disk once more.
+  await Promise.allSettled([engine.close()]);
+  rmSync(disk.data, { recursive: true });
+  const { bavail, bsize } = statfsSync(disk.path);
+  assert.equal(bavail * bsize, 7 * MIB);
+});

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { toRevision } from "../../../node/src/kv/index.ts";
-import { EngineReader, StateMachine } from "../../../node/src/mvcc/index.ts";
+import { EngineReader, SnapshotImport, StateMachine } from "../../../node/src/mvcc/index.ts";
 import { READER_DEFAULTS } from "../../../node/src/mvcc/read/range-scanner.ts";
 import { addon } from "../../../node/src/native/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
@@ -102,6 +102,20 @@ if (addon.storage !== null) {
         numbers.map((number) => (number < KEYS ? keyOf(number) : undefined)),
       );
     }
+  });
+
+  test("a snapshot is written once, into table files", async (t) => {
+    const snapshot = fill(await openEngine(t), 300).exportSnapshot();
+    const engine = await openEngine(t, 2 ** 24);
+    const imported = new SnapshotImport(engine, snapshot.metadata);
+    for (let chunk = snapshot.next(); chunk !== null; chunk = snapshot.next()) {
+      assert.ok(imported.write(chunk));
+      assert.equal(bytesOf(engine, "*.log"), 0);
+    }
+    snapshot.close();
+    assert.equal(imported.finish()?.keys, KEYS);
+    assert.ok(globSync(join(engine.path, "*.sst")).length > 8);
+    assert.ok(bytesOf(engine, "*") < 1.3 * KEYS * 350);
   });
 
   test("RocksDB's manifest doesn't grow with the writes", async (t) => {

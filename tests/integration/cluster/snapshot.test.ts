@@ -2,10 +2,16 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
+import {
+  DEADLINE,
+  onCluster,
+  shareCluster,
+  type TestCluster,
+} from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
 import { metric } from "../harness/metric.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
 
 /** So small that a moment's absence needs a snapshot. */
 const settings = {
@@ -69,4 +75,29 @@ test(
     assert.ok(snapshots >= 1, "it caught up without a snapshot");
     t.diagnostic(await verify(cluster, load));
   }),
+);
+
+test(
+  "a few large entries are trimmed, but not while a member that is down lacks them",
+  DEADLINE,
+  onCluster(
+    async (cluster) => {
+      const leader = await cluster.leader();
+      const [away = assert.fail(), follower = assert.fail()] = cluster.others(leader);
+      const isTrimmed = (node: TestNode) =>
+        eventually(`${node.name} trims its log`, async () => {
+          return (await metric(node, "kvcluster_log_size_bytes")) < 8 * LARGE_VALUE_BYTES;
+        });
+      await away.kill();
+      for (let n = 0; n < 24; n += 1) {
+        await cluster.at(leader).set("large", randomBytes(LARGE_VALUE_BYTES));
+      }
+      await isTrimmed(follower);
+      away.start();
+      await cluster.isReady(away);
+      assert.equal(await metric(away, "kvcluster_snapshots_installed_total"), 0);
+      await isTrimmed(leader);
+    },
+    { settings: { log: { snapshotCatchupBytes: 4 * LARGE_VALUE_BYTES, segmentBytes: 2 ** 21 } } },
+  ),
 );

@@ -129,8 +129,8 @@ export const snapshotBugs: readonly Mutant[] = [
     edits: [
       {
         file: "mvcc/snapshot/import.ts",
-        find: "    this.#engine.write(this.#batch, { sync: true });",
-        replace: "    this.#engine.write(this.#batch, { sync: false });",
+        find: "    this.#engine.write(batch, { sync: true });",
+        replace: "    this.#engine.write(batch, { sync: false });",
       },
     ],
     caughtBy: {

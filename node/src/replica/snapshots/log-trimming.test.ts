@@ -63,6 +63,12 @@ test("large entries stay while a follower needs them", () => {
   assert.equal(target(200, { catchUp: 195, snapshot: 120 }), 120);
 });
 
+test("a follower that is down gets as many large entries as small ones", () => {
+  assert.equal(target(200, { catchUp: 198, progress: [follower(192, false)] }), 192);
+  assert.equal(target(200, { catchUp: 198, progress: [follower(100, false)] }), 190);
+  assert.equal(target(200, { catchUp: 198, first: 150, progress: [follower(100, false)] }), 198);
+});
+
 test("what a live follower still needs stays", () => {
   assert.equal(target(200, { progress: [follower(150), follower(180)] }), 150);
 });

@@ -71,7 +71,7 @@ export interface TrimFacts {
   readonly isSnapshotCostly?: boolean;
   /** The log has too many bytes as long as it has this entry. */
   readonly excessIndex: number;
-  /** This entry and the earlier ones stay only if a follower or the archive needs them now. */
+  /** The log is long by its bytes. Entries up to here go as soon as every follower has them. */
   readonly catchUpIndex?: number;
   /** With continuous backups: any member may have to archive the entries after this one. */
   readonly archivedIndex?: number | undefined;
@@ -88,18 +88,21 @@ export interface TrimFacts {
 export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
   const excessIndex = Math.min(facts.excessIndex, appliedIndex);
-  const catchUpIndex = Math.min(facts.catchUpIndex ?? 0, appliedIndex);
+  // A new leader doesn't know how far a silent follower is.
+  const servable = status.progress.filter(
+    ({ matchIndex }) => matchIndex === 0 || matchIndex >= status.firstIndex - 1,
+  );
+  const replicatedIndex = Math.min(appliedIndex, ...servable.map(({ matchIndex }) => matchIndex));
+  const catchUpIndex = Math.min(facts.catchUpIndex ?? 0, replicatedIndex);
   let target = Math.max(appliedIndex - limits.logEntriesKept, catchUpIndex);
   for (const { matchIndex, recentActive } of status.progress) {
     if (recentActive) target = Math.min(target, matchIndex);
   }
   target = Math.max(target, appliedIndex - limits.logEntriesKeptMax);
   for (const { id, matchIndex } of status.progress) {
-    // A new leader doesn't know how far a silent follower is.
-    const canUseLog = matchIndex === 0 || matchIndex >= status.firstIndex - 1;
-    if (catchingUp.has(id) || (facts.isSnapshotCostly && canUseLog))
-      target = Math.min(target, matchIndex);
+    if (catchingUp.has(id)) target = Math.min(target, matchIndex);
   }
+  if (facts.isSnapshotCostly) target = Math.min(target, replicatedIndex);
   if (snapshotInFlight !== null) target = Math.min(target, snapshotInFlight);
   target = Math.max(Math.min(target, facts.archivedIndex ?? target), excessIndex);
   const trimmed = target - (status.firstIndex - 1);

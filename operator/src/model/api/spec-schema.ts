@@ -177,7 +177,7 @@ const raft = Type.Object(
       default: 100,
     }),
     snapshotCatchupEntries: whole(
-      "Log entries kept for followers that lag, before a snapshot is sent.",
+      "Log entries kept for followers that lag, before a snapshot is sent. Fewer if they're large.",
       {
         min: 100,
         max: 100_000,
