@@ -64,13 +64,19 @@ function retryAfterMs(response: HttpResponse): number | null {
   return typeof text === "string" && /^\d{1,6}$/.test(text) ? Number(text) * 1_000 : null;
 }
 
+/** Whether the request waited so long for a connection that it needs new headers. */
+export function wasOnlyQueued({ outcome }: AttemptView): boolean {
+  return outcome.type === "failed" && outcome.error instanceof QueuedTooLongError;
+}
+
 /** What the attempt says about the endpoint. */
 export function describeFailure(view: AttemptView, endings: Endings): AttemptOutcome {
   const { outcome } = view;
   if (outcome.type === "failed") {
     const isOurEnd = endings.isDeadline && !outcome.sent;
-    const isQueued = outcome.error instanceof QueuedTooLongError;
-    if (endings.isCaller || endings.isClosed || isOurEnd || isQueued) return { type: "abandoned" };
+    if (endings.isCaller || endings.isClosed || isOurEnd || wasOnlyQueued(view)) {
+      return { type: "abandoned" };
+    }
     return { type: "failed", reason: describeError(outcome.error) };
   }
   const { response } = outcome;

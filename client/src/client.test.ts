@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { test } from "node:test";
+import { QUEUED_MS_MAX } from "@kvcluster/protocol";
 import { breakOff, failure, open, putResponse } from "../testing/client.ts";
 import { type Backend, reject, startBackend, until } from "../testing/http/backend.ts";
 import { UnknownOutcomeError } from "./errors.ts";
@@ -48,6 +49,18 @@ test("the retry budget bounds repetition over all calls", async () => {
   const client = open([node], { limits: { retryBudgetMax: 2, retryBudgetRatio: 0 } });
   for (let i = 0; i < 5; i += 1) await failure(client.get("k"));
   assert.equal(node.received.length, 7);
+});
+
+test("writes that wait for a connection during a stall use no retries", async () => {
+  const node = await startBackend("a");
+  node.behaviour = (request, response, body) => {
+    node.behaviour = putResponse;
+    setTimeout(() => putResponse(request, response, body), 1.1 * QUEUED_MS_MAX);
+  };
+  const limits = { connectionsPerEndpointMax: 1, attemptsMax: 1, retryBudgetMax: 0 };
+  const client = open([node], { limits: { ...limits, timeoutMs: 60_000 } });
+  await Promise.all(["a", "b", "c"].map((key) => client.set(key, "v")));
+  assert.equal(node.received.length, 3);
 });
 
 test("a refused connection costs neither reads nor writes when another node lives", async () => {

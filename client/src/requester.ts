@@ -13,7 +13,14 @@ import {
 } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import { callOptionsOf } from "./argument-checks.ts";
-import { type AttemptView, classify, describeCall, describeFailure, toError } from "./attempt.ts";
+import {
+  type AttemptView,
+  classify,
+  describeCall,
+  describeFailure,
+  toError,
+  wasOnlyQueued,
+} from "./attempt.ts";
 import type { TokenSource } from "./credentials.ts";
 import { KVClientError } from "./errors.ts";
 import { decodeProblem } from "./http/decode-response.ts";
@@ -183,12 +190,15 @@ export class Requester {
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
     const verdict = state.isUncertain && !isSettled(view) ? "outcomeUnknown" : judged;
+    // The limits on retries protect the nodes, and no node has seen this attempt.
+    const isFree = wasOnlyQueued(view);
+    if (isFree) state.attempts -= 1;
     const isOver =
       judged !== "retry" ||
       state.signal.aborted ||
       state.attempts >= limits.attemptsMax ||
       (state.isUncertain && performance.now() - state.startedMs >= limits.repeatMsMax) ||
-      !this.#budget.withdraw();
+      !(isFree || this.#budget.withdraw());
     leader.suspect();
     const signals = this.#endings(state);
     const error = toError({ view, verdict, failure, signals, earlier: state.lastError });
