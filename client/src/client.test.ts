@@ -51,13 +51,13 @@ test("the retry budget bounds repetition over all calls", async () => {
   assert.equal(node.received.length, 7);
 });
 
-test("writes that wait for a connection during a stall use no retries", async () => {
+test("writes that wait for a connection during a stall need no retry budget", async () => {
   const node = await startBackend("a");
   node.behaviour = (request, response, body) => {
     node.behaviour = putResponse;
     setTimeout(() => putResponse(request, response, body), 1.1 * QUEUED_MS_MAX);
   };
-  const limits = { connectionsPerEndpointMax: 1, attemptsMax: 1, retryBudgetMax: 0 };
+  const limits = { connectionsPerEndpointMax: 1, retryBudgetMax: 0 };
   const client = open([node], { limits: { ...limits, timeoutMs: 60_000 } });
   await Promise.all(["a", "b", "c"].map((key) => client.set(key, "v")));
   assert.equal(node.received.length, 3);

@@ -190,9 +190,8 @@ export class Requester {
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
     const verdict = state.isUncertain && !isSettled(view) ? "outcomeUnknown" : judged;
-    // The limits on retries protect the nodes, and no node has seen this attempt.
+    // The budget protects the nodes from repeated work, and no node has seen this request.
     const isFree = wasOnlyQueued(view);
-    if (isFree) state.attempts -= 1;
     const isOver =
       judged !== "retry" ||
       state.signal.aborted ||

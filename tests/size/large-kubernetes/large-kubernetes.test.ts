@@ -32,7 +32,7 @@ function report(all: readonly Measurement[]): string {
       points: all.filter(({ store }) => store === name).map((one) => [one.nodes, value(one)]),
     })),
   });
-  const sizes = STORES.map((store) => `${store} carries **${largestOf(store, all)}** nodes.`);
+  const sizes = STORES.map((store) => `${store} carries **${largestOf(store, all)}** Nodes.`);
   const latencies = tableOf([...VERBS, "Errors"], ({ p99, errors }) => [
     ...VERBS.map((verb) => p99[verb]?.toFixed(0) ?? "–"),
     `${errors.length}`,
