@@ -53,9 +53,9 @@ test("the retry budget bounds repetition over all calls", async () => {
 
 test("writes that wait for a connection during a stall need no retry budget", async () => {
   const node = await startBackend("a");
-  node.behaviour = (request, response, body) => {
+  node.behaviour = (request, response) => {
     node.behaviour = putResponse;
-    setTimeout(() => putResponse(request, response, body), 1.1 * QUEUED_MS_MAX);
+    setTimeout(() => putResponse(request, response), 1.1 * QUEUED_MS_MAX);
   };
   const limits = { connectionsPerEndpointMax: 1, retryBudgetMax: 0 };
   const client = open([node], { limits: { ...limits, timeoutMs: 60_000 } });
