@@ -6,7 +6,7 @@ import { writeReport } from "../harness/report.test-kit.ts";
 import { diskBytes, processUsage } from "../harness/usage.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 
-const SAMPLE_MS = 5000;
+const SAMPLE_MS = 15_000;
 
 interface Sample {
   readonly minute: number;

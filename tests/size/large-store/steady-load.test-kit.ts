@@ -3,6 +3,7 @@
  * which is deleted later. No key is put twice, so every acknowledged put must stay.
  */
 import assert from "node:assert/strict";
+import { dirname } from "node:path/posix";
 import type { KVStoreClient } from "@kvcluster/client";
 import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import { KEYS, keyOf, VALUE_BYTES } from "./dataset.test-kit.ts";
@@ -12,6 +13,7 @@ export const PUTS_PER_SECOND = 100;
 const BURST = 20;
 /** A prime, so that its multiples reach every key once. */
 const STRIDE = 15_485_863;
+const GETS_PER_BATCH = 64;
 
 function keyOfPut(put: number): string {
   return keyOf(KEYS / 2 + ((put * STRIDE) % (KEYS / 2)));
@@ -19,6 +21,15 @@ function keyOfPut(put: number): string {
 
 function valueOfPut(put: number): string {
   return `${put % (KEYS / 2)}`.padEnd(VALUE_BYTES);
+}
+
+/** A batch stays within one directory, so that it belongs to one shard. */
+function batchesOf(puts: readonly number[]): number[][] {
+  const batches: number[][] = [];
+  for (const group of Map.groupBy(puts, (put) => dirname(keyOfPut(put))).values()) {
+    while (group.length > 0) batches.push(group.splice(-GETS_PER_BATCH));
+  }
+  return batches;
 }
 
 export class SteadyLoad {
@@ -46,8 +57,11 @@ export class SteadyLoad {
 
   /** Reads the acknowledged puts back, or some of them. */
   async verify(client: KVStoreClient, puts: readonly number[] = this.acknowledged): Promise<void> {
-    await forEachAtMost(puts, 128, async (put) => {
-      assert.equal((await client.get(keyOfPut(put)))?.text(), valueOfPut(put), keyOfPut(put));
+    await forEachAtMost(batchesOf(puts), 8, async (batch) => {
+      const gets = batch.map((put) => ({ type: "get", key: keyOfPut(put) }) as const);
+      const { results } = await client.txn({ do: gets });
+      const values = results.map((result) => result.type === "get" && result.entries[0]?.text());
+      assert.deepEqual(values, batch.map(valueOfPut), `from ${gets[0]?.key}`);
     });
   }
 
