@@ -206,6 +206,25 @@ test("events of a batch lie in one row, in order, and many of them in several", 
   );
 });
 
+test("a compaction that races with writes leaves little, and the next one removes that", () => {
+  for (let puts = 2000; puts < 2500; puts += 100) {
+    const engine = new MemoryEngine();
+    const state = StateMachine.open(engine, { ...UNPACKED, historySegmentBytes: 1_000 });
+    const overwrite = (): void => applyAll(state, put("a", "x".repeat(300)));
+    const compactBehindWrite = (): void => {
+      const revision = toRevision(state.summary.revision);
+      overwrite();
+      applyAll(state, { type: "compact", revision });
+      while (state.isCompactionPending) state.removeCompacted();
+    };
+    for (let n = 0; n < puts; n += 1) overwrite();
+    compactBehindWrite();
+    assert.ok(historyKeys(engine).length <= puts / 16 + 2, `after ${puts} puts`);
+    compactBehindWrite();
+    assert.ok(historyKeys(engine).length <= 4, `after ${puts} puts and two compactions`);
+  }
+});
+
 test("a segment ends by its bytes, goes on after a restart, and holds revisions whole", () => {
   const engine = new MemoryEngine();
   const options = { ...UNPACKED, historySegmentBytes: 1_000 };

@@ -144,10 +144,12 @@ export const HISTORY_SEGMENT_DEFAULTS: HistorySegmentLimits = {
 };
 
 /**
- * The limits grow to a quarter of the whole history, so that a history that is never compacted has
+ * The limits grow to a part of the whole history, so that a history that is never compacted has
  * dozens of segments rather than thousands.
  */
-const PART_OF_WHOLE = 4;
+const PART_OF_REVISIONS = 4;
+/** A smaller part, because a compaction can't free the segment that has its revision. */
+const PART_OF_BYTES = 16;
 
 /** The segment that receives newly superseded records. */
 export class CurrentSegment {
@@ -229,13 +231,15 @@ export class CurrentSegment {
   forgetCompacted(window: HistorySegmentWindow): void {
     this.sizes.removeCompacted(window, this.#boundary);
     if (window.revision === window.compactRevision) this.#first = null;
+    // The segment may be too large for the history that is left. Then the next write ends it.
+    this.#size(window);
   }
 
   #size(kept: HistorySegmentWindow): void {
     const { historySegmentRevisions, historySegmentBytes } = this.#limits;
     const revisions = kept.revision - kept.compactRevision;
-    this.#revisionsMax = Math.max(historySegmentRevisions, revisions / PART_OF_WHOLE);
-    this.#bytesMax = Math.max(historySegmentBytes, this.sizes.bytes / PART_OF_WHOLE);
+    this.#revisionsMax = Math.max(historySegmentRevisions, revisions / PART_OF_REVISIONS);
+    this.#bytesMax = Math.max(historySegmentBytes, this.sizes.bytes / PART_OF_BYTES);
   }
 }
 
