@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { test } from "node:test";
-import { QUEUED_MS_MAX } from "@kvcluster/protocol";
+import { headers, QUEUED_MS_MAX } from "@kvcluster/protocol";
 import { breakOff, failure, open, putResponse } from "../testing/client.ts";
 import { type Backend, reject, startBackend, until } from "../testing/http/backend.ts";
 import { UnknownOutcomeError } from "./errors.ts";
@@ -61,6 +61,26 @@ test("writes that wait for a connection during a stall need no retry budget", as
   const client = open([node], { limits: { ...limits, timeoutMs: 60_000 } });
   await Promise.all(["a", "b", "c"].map((key) => client.set(key, "v")));
   assert.equal(node.received.length, 3);
+});
+
+test("reads that a stall holds up need no retry budget, whichever side ends the attempt", async () => {
+  const stalls: Backend["behaviour"][] = [
+    () => {},
+    (request, response, body) => {
+      const timeoutMs = Number(request.headers[headers.timeoutMs]);
+      setTimeout(() => reject("DEADLINE_EXCEEDED")(request, response, body), timeoutMs + 1);
+    },
+  ];
+  for (const stall of stalls) {
+    const node = await startBackend("a");
+    const notFound = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
+    node.behaviour = (request, response, body) => {
+      node.behaviour = notFound;
+      stall(request, response, body);
+    };
+    const client = open([node], { limits: { readAttemptTimeoutMs: 500, retryBudgetMax: 0 } });
+    assert.equal(await client.get("k"), null);
+  }
 });
 
 test("a refused connection costs neither reads nor writes when another node lives", async () => {

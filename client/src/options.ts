@@ -26,7 +26,10 @@ export interface ClientLimits {
   readonly backoffMaxMs: number;
   /** Maximum pause that a `Retry-After` header can impose. */
   readonly retryAfterMaxMs: number;
-  /** Retries that the client may make in a burst, over all calls. */
+  /**
+   * Retries that the client may make in a burst, over all calls. Those after
+   * `readAttemptTimeoutMs` don't count.
+   */
   readonly retryBudgetMax: number;
   /** Retries that each call adds to that budget. */
   readonly retryBudgetRatio: number;

@@ -181,6 +181,7 @@ export class Requester {
     const picked = picker.pick({ preferLeader: preferLeader && !isSpread, avoid: tried });
     tried.add(picked.url);
     state.attempts += 1;
+    const sentMs = performance.now();
     const view = await this.#exchange(state, picked, token);
     this.#learnCluster(view);
     if (endsConnection(view)) leader.suspect();
@@ -190,8 +191,9 @@ export class Requester {
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
     const verdict = state.isUncertain && !isSettled(view) ? "outcomeUnknown" : judged;
-    // The budget protects the nodes from repeated work, and no node has seen this request.
-    const isFree = wasOnlyQueued(view);
+    // The budget protects the nodes from repeated work. No node has seen a queued request, and the
+    // attempts of a slow read take turns: they cost no more than one that had the whole deadline.
+    const isFree = wasOnlyQueued(view) || isSlowRead(call, performance.now() - sentMs, limits);
     const isOver =
       judged !== "retry" ||
       state.signal.aborted ||
@@ -301,6 +303,11 @@ export class Requester {
 /** A node that is about to stop says so. A write on a new connection there could be lost. */
 function endsConnection({ outcome }: AttemptView): boolean {
   return outcome.type === "response" && outcome.response.headers.connection === "close";
+}
+
+/** Whether an attempt ran into `readAttemptTimeoutMs`, here or at the node. */
+function isSlowRead({ kind }: Call, elapsedMs: number, limits: ClientLimits): boolean {
+  return kind === "read" && elapsedMs >= nodeTimeoutMs(limits.readAttemptTimeoutMs);
 }
 
 function responded(view: AttemptView): Step {

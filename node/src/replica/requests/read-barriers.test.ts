@@ -60,6 +60,19 @@ test("reads are rejected at their deadline, at the limit and at shutdown", async
   assert.equal(reads.pending, 0);
 });
 
+test("a read that times out says whether it waited for the quorum or for this node", async () => {
+  const reads = new ReadBarriers(10);
+  const confirmed = reads.wait(10);
+  reads.accepted(granted({ id: query(reads), index: at(5) }), at(4));
+  const unconfirmed = reads.wait(10);
+  query(reads);
+  reads.tick(STATUS, 10);
+  await Promise.all([
+    assert.rejects(confirmed, /this node lags behind: it hadn't applied entry 5/),
+    assert.rejects(unconfirmed, /no quorum confirmed/),
+  ]);
+});
+
 test("the data's age counts from the barrier's request, not from its response", async () => {
   const reads = new ReadBarriers(10);
   const read = reads.wait(1000);

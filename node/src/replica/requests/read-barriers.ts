@@ -154,10 +154,15 @@ export class ReadBarriers implements PendingRequests {
   /** Ends reads whose deadline has passed, and lets dropped ones be asked for again. */
   tick(_status: RaftStatus, nowMs: number): void {
     this.#retryAtNextTick = false;
-    const detail = "no quorum confirmed the read before its deadline";
-    this.#each((waiter) => {
+    const expire = (detail: string) => (waiter: Waiter) => {
       if (waiter.deadlineAtMs <= nowMs) this.#reject(waiter, "DEADLINE_EXCEEDED", detail);
-    });
+    };
+    for (const { index, waiters } of this.#granted) {
+      waiters.forEach(
+        expire(`this node lags behind: it hadn't applied entry ${index} by the read's deadline`),
+      );
+    }
+    this.#each(expire("no quorum confirmed the read before its deadline"));
     this.#joining = this.#joining.filter((waiter) => !waiter.done);
     // A node that catches up for hours must not collect the barriers of all that time.
     this.#granted = this.#granted.filter(({ waiters }) => waiters.some((waiter) => !waiter.done));
