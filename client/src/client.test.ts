@@ -63,7 +63,7 @@ test("writes that wait for a connection during a stall need no retry budget", as
   assert.equal(node.received.length, 3);
 });
 
-test("reads that a stall holds up need no retry budget, whichever side ends the attempt", async () => {
+test("gets that a stall holds up need no retry budget, whichever side ends the attempt", async () => {
   const stalls: Backend["behaviour"][] = [
     () => {},
     (request, response, body) => {
@@ -81,6 +81,16 @@ test("reads that a stall holds up need no retry budget, whichever side ends the 
     const client = open([node], { limits: { readAttemptTimeoutMs: 500, retryBudgetMax: 0 } });
     assert.equal(await client.get("k"), null);
   }
+});
+
+test("slow lists and lease grants, which keep a node busy, need the retry budget", async () => {
+  const node = await startBackend("a");
+  node.behaviour = () => {};
+  const client = open([node], { limits: { readAttemptTimeoutMs: 500, retryBudgetMax: 0 } });
+  await Promise.all(
+    [client.pages({ prefix: "a" }).next(), client.leases.grant({ ttlMs: 60_000 })].map(failure),
+  );
+  assert.ok(node.received.length <= 2);
 });
 
 test("a refused connection costs neither reads nor writes when another node lives", async () => {

@@ -170,7 +170,7 @@ export class KVStoreClient implements AsyncDisposable {
   async get(key: Bytes, options: GetOptions = {}): Promise<Entry | null> {
     const callOptions = callOptionsOf(options, readChecks);
     const path = `${keyPath(key)}${readQuery(options)}`;
-    const call = { kind: "read", method: "GET", path, accept: [404] } as const;
+    const call = { kind: "read", method: "GET", path, accept: [404], isPointRead: true } as const;
     return decodeEntry(toKey(key), await this.#requester.send(call, callOptions));
   }
 

@@ -39,6 +39,8 @@ export interface Call {
   readonly body?: Uint8Array | null;
   /** A read of which the leader knows most. Writes prefer the leader anyway. */
   readonly prefersLeader?: boolean;
+  /** A read of one key, which costs a node little however long it takes. */
+  readonly isPointRead?: boolean;
   /** A login has no token. Other calls wait for it, so `callsMax` doesn't apply. */
   readonly isLogin?: boolean;
   /** Statuses beyond 2xx that aren't errors: 304, 404 of a key. */
@@ -191,9 +193,9 @@ export class Requester {
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
     const verdict = state.isUncertain && !isSettled(view) ? "outcomeUnknown" : judged;
-    // The budget protects the nodes from repeated work. No node has seen a queued request, and the
-    // attempts of a slow read take turns: they cost no more than one that had the whole deadline.
-    const isFree = wasOnlyQueued(view) || isSlowRead(call, performance.now() - sentMs, limits);
+    // The budget protects the nodes from repeated work. No node has seen a queued request, and a
+    // slow read of one key has only waited.
+    const isFree = wasOnlyQueued(view) || isSlowGet(call, performance.now() - sentMs, limits);
     const isOver =
       judged !== "retry" ||
       state.signal.aborted ||
@@ -306,8 +308,8 @@ function endsConnection({ outcome }: AttemptView): boolean {
 }
 
 /** Whether an attempt ran into `readAttemptTimeoutMs`, here or at the node. */
-function isSlowRead({ kind }: Call, elapsedMs: number, limits: ClientLimits): boolean {
-  return kind === "read" && elapsedMs >= nodeTimeoutMs(limits.readAttemptTimeoutMs);
+function isSlowGet({ isPointRead }: Call, elapsedMs: number, limits: ClientLimits): boolean {
+  return isPointRead === true && elapsedMs >= nodeTimeoutMs(limits.readAttemptTimeoutMs);
 }
 
 function responded(view: AttemptView): Step {
