@@ -11,6 +11,7 @@ import type {
   StoreAction,
 } from "../../../operator/src/model/index.ts";
 import type { StoreAccess } from "../../../operator/src/reconcile/index.ts";
+import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import { DEADLINE, TestCluster } from "../harness/cluster.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -42,10 +43,10 @@ class Operator implements AsyncDisposable {
   readonly cluster = new TestCluster();
   readonly members: StoreMembers;
   secret: Uint8Array;
-  resource = {
-    metadata: { namespace: "here", name: "node", uid: "1" },
-    spec: {},
-  } as KVCluster;
+  resource: KVCluster = {
+    ...clusterWith(),
+    metadata: { ...clusterWith().metadata, name: "node" },
+  };
 
   constructor() {
     this.secret = Buffer.from(readFileSync(this.cluster.secrets.tokenSecret, "utf8").trimEnd());
