@@ -65,7 +65,7 @@ test("administrators with kv and the generated secret; five nodes", {
 }, async () => {
   const lines = byHand.filter((line) => /port-forward|^export/.test(line));
   const printed = await reader.type([...lines, ...administrators, "rm .data/store-secret"]);
-  assert.match(printed, /store-0 +voter/);
+  assert.match(printed, /^store-0 +(leader|voter) +serving /m);
   await store.settles();
   assert.equal((await store.status()).members?.length, 5);
 });
