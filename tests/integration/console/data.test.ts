@@ -58,10 +58,10 @@ test(
     const nameOf = (at: number): string => String(at).padStart(6, "0");
     const last = nameOf(count - 1);
     for (let at = 0; at < count; at += 125) {
-      const batch = Array.from({ length: 125 }, (_, i) => `load/${nameOf(at + i)}`);
+      const batch = Array.from({ length: 125 }, (_, i) => `many/${nameOf(at + i)}`);
       await client.batch(batch.map((key) => ({ type: "put", key, value: key }) as const));
     }
-    const page = await visitData(t, cluster, { query: "prefix=load/" });
+    const page = await visitData(t, cluster, { query: "prefix=many/" });
     const list = page.getByRole("region", { name: "Keys", exact: true });
     await list.getByRole("link", { name: nameOf(0) }).click();
     for (let pages = 0; pages < 3; pages += 1) await page.keyboard.press("End");
@@ -71,7 +71,7 @@ test(
     await page.keyboard.press("f");
     await page.keyboard.type(last.slice(0, -1));
     await list.getByRole("link", { name: last }).click();
-    await page.getByRole("region", { name: "Value" }).getByText(`load/${last}`).waitFor();
+    await page.getByRole("region", { name: "Value" }).getByText(`many/${last}`).waitFor();
   }),
 );
 

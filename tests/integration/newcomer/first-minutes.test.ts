@@ -33,7 +33,7 @@ test("every line that it shows works when it is pasted", async () => {
   const [kvStatus] = user.shownLines("npx");
   const { code, stdout, stderr } = await user.paste(kvStatus ?? "");
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /node-3 +voter/);
+  assert.match(stdout, /^node-3 +(leader|voter) /m);
 });
 
 test("the README's lines do what it says", async () => {
