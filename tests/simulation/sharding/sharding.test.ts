@@ -47,3 +47,8 @@ test("a node that restarts with an old map doesn't take a revision for a future 
   const outcome = await new ShardedSimulation(system, 1002).run();
   assert.ok(outcome.violation === null, describeFailure(outcome));
 });
+
+test("a node that lags behind a shard's removal doesn't skip that shard's events", async () => {
+  const outcome = await new ShardedSimulation(system, 727887069).run();
+  assert.ok(outcome.violation === null, describeFailure(outcome));
+});

@@ -72,6 +72,7 @@ function describe(detail: unknown): string {
   if (detail instanceof Error) return `${detail.name}: ${detail.message}`;
   return JSON.stringify(detail, (key, value: unknown) => {
     if (value instanceof Uint8Array) return `${value.length} bytes`;
+    if (typeof value === "bigint") return `${value}`;
     if (key === "entries" && Array.isArray(value)) return value.map(describeEntry).join(",");
     if (key === "configuration" && typeof value === "object" && value !== null) {
       return describeMembers(value as { members?: readonly { id: number; role: string }[] });

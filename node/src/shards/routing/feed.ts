@@ -2,7 +2,7 @@
  * The events of a set of shards, merged in the order of their revisions. An event can be read once
  * every shard has reached its revision, so the feed advances those that lag.
  */
-import type { EventPosition } from "../../kv/index.ts";
+import { type EventPosition, toRevision } from "../../kv/index.ts";
 import type { EventsResult } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { READ_MS, tolerate } from "../tasks.ts";
@@ -11,6 +11,8 @@ import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
 export class Feed {
   readonly #topology: Topology;
   readonly #shards: readonly ShardClient[];
+  /** The topology's when the feed was opened. */
+  readonly #floor: number;
   readonly #stops: readonly (() => void)[];
   readonly #advancing = new Set<ShardClient>();
   #isClosed = false;
@@ -19,6 +21,7 @@ export class Feed {
   constructor(topology: Topology, set: ShardSet, onRevision: (revision: number) => void) {
     this.#topology = topology;
     this.#shards = topology.membersOf(set);
+    this.#floor = topology.floor;
     const update = (): void => {
       onRevision(this.revision);
       this.#align();
@@ -32,13 +35,16 @@ export class Feed {
     return Math.min(...this.#shards.map(({ position }) => position.revision));
   }
 
-  /** Whether one of its shards has left the store. */
+  /** Whether a shard has left the store: one of its own, or one whose watches would now use it. */
   get isOutdated(): boolean {
-    return this.#shards.some((shard) => !this.#topology.shards.includes(shard));
+    const { floor, shards } = this.#topology;
+    return floor > this.#floor || this.#shards.some((shard) => !shards.includes(shard));
   }
 
   /** See `ReplicaPort.events`. @param from at most `revision` */
   async events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
+    if (from.revision < this.#floor)
+      return { type: "compacted", revision: toRevision(this.#floor) };
     const deadline = this.#topology.deadline(READ_MS);
     const request = { from, bytesMax: Math.ceil(bytesMax / this.#shards.length) };
     return mergeEvents(

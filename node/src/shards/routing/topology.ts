@@ -62,6 +62,11 @@ export class Topology {
   map: ShardMap = NO_MAP;
   /** Grows whenever a tenure begins or ends. */
   layout = 0;
+  /**
+   * Earlier events may be on a shard that has left. Each shard rejects such reads itself, but the
+   * replica that this node reads can lag behind the one that reported the map.
+   */
+  floor = 0;
   /** Notified when any shard's state changes, and at each tick. */
   readonly changed: Signal = new Signal();
   /** Called with the keys that have changed hands, before any later revision is used. */
@@ -264,6 +269,8 @@ export class Topology {
   }
 
   #onState(before: ShardState | null, now: ShardState): void {
+    const floor = this.floor;
+    this.floor = Math.max(floor, removalFloor([now, ...this.shards.map(stateOf)]));
     if (now.map.version > this.map.version) {
       this.map = now.map;
       this.connect();
@@ -271,6 +278,7 @@ export class Topology {
     // A shard that was out of reach may have released a range and forgotten it since.
     if (
       before === null ||
+      this.floor > floor ||
       (before.floor !== now.floor && before.decided.move !== now.decided.move)
     ) {
       this.#relayout([ALL_KEYS]);
@@ -284,6 +292,12 @@ export class Topology {
     this.layout += 1;
     for (const listener of this.listeners) listener(moved);
   }
+}
+
+/** The floor of the state with the newest map, if another state still has more shards; else 0. */
+function removalFloor(states: readonly ShardState[]): number {
+  const newest = states.reduce((a, b) => (b.map.version > a.map.version ? b : a));
+  return states.some(({ map }) => map.shards.length > newest.map.shards.length) ? newest.floor : 0;
 }
 
 function layoutOf({ decided, adopted, owned, past }: ShardState): string {
