@@ -31,7 +31,7 @@ export interface Piece extends Interval {
 /** A set of shards: bit n is shard n. */
 export type ShardSet = number;
 
-const NO_MAP: ShardMap = {
+export const NO_MAP: ShardMap = {
   version: 0,
   shards: [],
   prefixes: [],
@@ -294,10 +294,12 @@ export class Topology {
   }
 }
 
-/** The floor of the state with the newest map, if another state still has more shards; else 0. */
-function removalFloor(states: readonly ShardState[]): number {
-  const newest = states.reduce((a, b) => (b.map.version > a.map.version ? b : a));
-  return states.some(({ map }) => map.shards.length > newest.map.shards.length) ? newest.floor : 0;
+/** The highest floor, if one of these states names a cluster that the newest map doesn't; else 0. */
+export function removalFloor(states: readonly ShardState[]): number {
+  const { shards } = states.reduce((a, b) => (b.map.version > a.map.version ? b : a)).map;
+  const isLagging = ({ map }: ShardState): boolean =>
+    map.shards.some(({ clusterId }, number) => clusterId !== shards[number]?.clusterId);
+  return states.some(isLagging) ? Math.max(...states.map(({ floor }) => floor)) : 0;
 }
 
 function layoutOf({ decided, adopted, owned, past }: ShardState): string {
