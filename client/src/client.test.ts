@@ -63,7 +63,7 @@ test("writes that wait for a connection during a stall need no retry budget", as
   assert.equal(node.received.length, 3);
 });
 
-test("gets that a stall holds up need no retry budget, whichever side ends the attempt", async () => {
+test("gets that time out in a stall need no retry budget, whichever side ends them", async () => {
   const stalls: Backend["behaviour"][] = [
     () => {},
     (request, response, body) => {

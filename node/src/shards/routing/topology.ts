@@ -294,7 +294,7 @@ export class Topology {
   }
 }
 
-/** The highest floor, if one of these states names a cluster that the newest map doesn't; else 0. */
+/** The highest floor, if a state names a cluster that the newest map doesn't; else 0. */
 export function removalFloor(states: readonly ShardState[]): number {
   const { shards } = states.reduce((a, b) => (b.map.version > a.map.version ? b : a)).map;
   const isLagging = ({ map }: ShardState): boolean =>
