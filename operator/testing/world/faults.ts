@@ -164,11 +164,10 @@ function corruptDisk(world: World, pod: SimPod): void {
   if (disk !== null && isExpendable(world, pod)) disk.isCorrupt = true;
 }
 
-function scaleStatefulSet({ kubernetes, random }: World): void {
-  const set = kubernetes.statefulSet;
-  if (set === null || kubernetes.claims.some(({ isDeleting }) => isDeleting)) return;
-  set.replicas = random.below(7);
-  set.generation += 1;
+function scaleStatefulSet(world: World): void {
+  const { statefulSet, claims } = world.kubernetes;
+  if (statefulSet === null || claims.some(({ isDeleting }) => isDeleting)) return;
+  world.scaleStatefulSet(world.random.below(7));
 }
 
 function orphan(world: World): void {

@@ -253,6 +253,17 @@ export class World {
     this.#applyChild(set);
   }
 
+  /** `kubectl scale statefulset`. The rules that bind the operator don't apply to a user. */
+  scaleStatefulSet(replicas: number): void {
+    const object = this.children.get(this.statefulSetKey);
+    const set = this.kubernetes.statefulSet;
+    if (object === undefined || set === null) return;
+    const metadata = { ...object.metadata, resourceVersion: this.#nextResourceVersion() };
+    const spec = { ...Object(at(object, "spec")), replicas };
+    this.children.set(this.statefulSetKey, { ...object, metadata, spec });
+    this.kubernetes.statefulSet = { ...set, replicas, generation: set.generation + 1 };
+  }
+
   /** Deletes the child `KIND/NAME`. The pods of a StatefulSet are orphaned. */
   deleteChild(key: string): void {
     this.children.delete(key);

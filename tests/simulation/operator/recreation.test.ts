@@ -1,4 +1,4 @@
-/** A KVCluster or its StatefulSet is deleted and created again, and no state is lost. */
+/** A KVCluster or its StatefulSet is deleted, recreated or scaled by hand, and no state is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at } from "../../../operator/src/kube/client/decode-json.ts";
@@ -171,5 +171,16 @@ for (const [how, recreate] of Object.entries(recreations)) {
     world.deleteChild(STATEFUL_SET);
     await stage.settle("another recreation");
     assert.equal(world.restartsByUs, 3);
+  });
+}
+
+for (const replicas of [0, 1, 6]) {
+  test(`a StatefulSet that a user scales to ${replicas} is scaled back`, async () => {
+    const stage = await install({});
+    stage.world.scaleStatefulSet(replicas);
+    stage.world.tick();
+    await stage.settle("the correction");
+    assert.equal(stage.world.kubernetes.statefulSet?.replicas, 3);
+    assert.equal(stage.world.kubernetes.pods.filter(({ isReady }) => isReady).length, 3);
   });
 }
