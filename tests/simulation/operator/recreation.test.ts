@@ -1,4 +1,4 @@
-/** A KVCluster or its StatefulSet is deleted, recreated or scaled by hand, and no state is lost. */
+/** A KVCluster or its StatefulSet is deleted, recreated or scaled, and no state is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { at } from "../../../operator/src/kube/client/decode-json.ts";

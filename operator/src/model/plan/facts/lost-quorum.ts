@@ -6,6 +6,7 @@
 import { DEGRADED_AFTER_MS } from "../limits.ts";
 import { type Facts, quorumOf } from "./facts.ts";
 import type { MemberFact } from "./members.ts";
+import { claimUnbound, hasLasted } from "./symptoms.ts";
 
 type Member = Pick<MemberFact, "name" | "nodeId">;
 
@@ -22,14 +23,19 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
   return hasNoVolume(facts, name) ? `${name} has lost its volume` : null;
 }
 
-/** A member's claim was bound once, so an unbound one is new. Caches get time to catch up. */
-function hasNoVolume({ now, rejectedPods, instances }: Facts, name: string): boolean {
+/**
+ * A member's claim was bound once, so an unbound one is new, or the cache is behind. The cache gets
+ * time to catch up. The claim's age can't measure that time: it may have waited long for its pod.
+ */
+function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: string): boolean {
   const isOld = (since: number): boolean => now - since > DEGRADED_AFTER_MS;
   const claim = instances.find((instance) => instance.name === name)?.claim ?? null;
   if (claim === null) {
     return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
   }
-  return claim.phase === "Lost" || (claim.isUnprovisioned === true && isOld(claim.createdAt));
+  if (claim.isUnprovisioned !== true) return claim.phase === "Lost";
+  const grace = { symptom: claimUnbound(claim.name), ms: DEGRADED_AFTER_MS };
+  return hasLasted({ live: cluster.status, now }, grace);
 }
 
 function namesOf(members: readonly Member[]): string {

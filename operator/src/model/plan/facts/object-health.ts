@@ -12,6 +12,7 @@ import { namesOf, sharedChildren, storeLabels } from "../../store.ts";
 import { DEGRADED_AFTER_MS, PROVISIONED_WITHIN_MS, stallsAfterMs } from "../limits.ts";
 import type { Problem } from "../status/condition.ts";
 import type { Facts } from "./facts.ts";
+import { claimUnbound } from "./symptoms.ts";
 
 /** Why the Service for clients can't reach the pods. Returns null if it can. */
 export function whyUnroutable(observed: Observed): string | null {
@@ -95,7 +96,7 @@ function claimProblems(claim: ObservedClaim): readonly Problem[] {
   const what = `volume claim ${name}`;
   if (phase === "Lost") return [{ reason, message: `${what} has lost its PersistentVolume` }];
   if (phase === "Pending") {
-    const grace = { symptom: `ClaimUnbound/${name}`, ms: PROVISIONED_WITHIN_MS };
+    const grace = { symptom: claimUnbound(name), ms: PROVISIONED_WITHIN_MS };
     return [{ reason, message: `${what} isn't bound to a volume: check its Events`, grace }];
   }
   if (capacity === null || (compareQuantities(capacity, requested) ?? 0) >= 0) return [];

@@ -22,6 +22,11 @@ export function podNotReady(pod: string): string {
   return `PodNotReady/${pod}`;
 }
 
+/** A volume claim has no volume yet. */
+export function claimUnbound(claim: string): string {
+  return `ClaimUnbound/${claim}`;
+}
+
 export interface History {
   /** The status that the KVCluster has now. */
   readonly live: KVClusterStatus | undefined;

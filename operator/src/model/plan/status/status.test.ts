@@ -227,13 +227,11 @@ test("the status says whether waiting can bring a quorum back", () => {
     ];
   };
   const down = { 1: "unreachable", 2: "unreachable" } as const;
-  const unbound = { phase: "Pending", isUnprovisioned: true } as const;
   const waiting: readonly Scene[] = [
     { nodes: down },
     { nodes: { 1: "blank", 2: "unreachable" } },
     { nodes: { 1: "incompatible", 2: "incompatible" } },
     { nodes: { 1: "blank", 2: "removed" } },
-    { nodes: down, claimChanges: { 1: unbound, 2: { ...unbound, createdAt: NOW } } },
   ];
   // The status lists demo-2 as a learner, but it has been promoted since.
   const learner = { name: "demo-2", nodeId: 12, role: "learner", health: "healthy" } as const;
@@ -246,7 +244,7 @@ test("the status says whether waiting can bring a quorum back", () => {
     {},
     { nodes: { 1: "blank", 2: "corrupt" } },
     { nodes: { 0: "unreachable", 1: "blank", 2: "blank" } },
-    { nodes: down, claimChanges: { 1: { phase: "Lost" }, 2: unbound } },
+    { nodes: down, claimChanges: { 1: { phase: "Lost" }, 2: { phase: "Lost" } } },
   ];
   for (const scene of hopeless) {
     const [summary, message = ""] = verdict(scene);
@@ -258,6 +256,19 @@ test("the status says whether waiting can bring a quorum back", () => {
   const [, corrupt = ""] = verdict({ nodes: { 1: "blank", 2: "corrupt" } });
   assert.match(corrupt, /Keep the volumes of demo-2, .* Don't delete the volumes of demo-0\./);
   assert.equal(verdict({ nodes: all("blank") })[0], "DataLost False True");
+});
+
+test("an unbound claim counts as lost a minute after it is seen, however old it is", () => {
+  const unbound = { phase: "Pending", isUnprovisioned: true, createdAt: NOW - 3_600_000 } as const;
+  const nodes = { 1: "unreachable", 2: "unreachable" } as const;
+  const scene = { ...blankMajority, nodes, claimChanges: { 1: unbound, 2: unbound } };
+  const statusAt = (now: number, status: KVClusterStatus): KVClusterStatus =>
+    planner({ ...observe({ ...scene, status }), now }, defaults).status;
+  const first = statusAt(NOW, remembered);
+  const reasons = [0, 59_000, 60_000].map(
+    (ms) => statusAt(NOW + ms, first).conditions?.[0]?.reason,
+  );
+  assert.deepEqual(reasons, ["QuorumLost", "QuorumLost", "RecoveryRequired"]);
 });
 
 test("a grace period survives the operator, and a clock that was ahead doesn't extend it", () => {
