@@ -34,6 +34,8 @@ function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: str
     return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
   }
   if (claim.isUnprovisioned !== true) return claim.phase === "Lost";
+  // The status records no symptoms of a claim that is being deleted.
+  if (claim.isDeleting) return isOld(claim.createdAt);
   const grace = { symptom: claimUnbound(claim.name), ms: DEGRADED_AFTER_MS };
   return hasLasted({ live: cluster.status, now }, grace);
 }

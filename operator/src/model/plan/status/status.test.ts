@@ -227,6 +227,7 @@ test("the status says whether waiting can bring a quorum back", () => {
     ];
   };
   const down = { 1: "unreachable", 2: "unreachable" } as const;
+  const terminating = { phase: "Pending", isUnprovisioned: true, isDeleting: true } as const;
   const waiting: readonly Scene[] = [
     { nodes: down },
     { nodes: { 1: "blank", 2: "unreachable" } },
@@ -245,6 +246,7 @@ test("the status says whether waiting can bring a quorum back", () => {
     { nodes: { 1: "blank", 2: "corrupt" } },
     { nodes: { 0: "unreachable", 1: "blank", 2: "blank" } },
     { nodes: down, claimChanges: { 1: { phase: "Lost" }, 2: { phase: "Lost" } } },
+    { nodes: down, claimChanges: { 1: { phase: "Lost" }, 2: terminating } },
   ];
   for (const scene of hopeless) {
     const [summary, message = ""] = verdict(scene);
