@@ -63,6 +63,23 @@ test("writes that wait for a connection during a stall need no retry budget", as
   assert.equal(node.received.length, 3);
 });
 
+test("requests that expire while they wait for a connection don't close it", async () => {
+  const node = await startBackend("a");
+  const sockets = new Set<unknown>();
+  node.behaviour = (request, response) => {
+    sockets.add(request.socket);
+    const delayMs = request.url === "/v1/kv/stalled" ? 1.1 * QUEUED_MS_MAX : 0;
+    setTimeout(() => putResponse(request, response), delayMs);
+  };
+  const client = open([node], { limits: { connectionsPerEndpointMax: 1, timeoutMs: 60_000 } });
+  const stalled = client.set("stalled", "v");
+  await node.gotRequests(1);
+  const expired = failure(client.get("expired", { timeoutMs: 100 }));
+  await Promise.all([stalled, expired, client.set("queued", "v")]);
+  assert.deepEqual(node.received, ["PUT /v1/kv/stalled", "PUT /v1/kv/queued"]);
+  assert.equal(sockets.size, 1);
+});
+
 test("gets that time out in a stall need no retry budget, whichever side ends them", async () => {
   const stalls: Backend["behaviour"][] = [
     () => {},

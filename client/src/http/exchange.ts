@@ -60,20 +60,18 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
     request.signal.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** Called right before the first byte is written; again if undici wanted to repeat by itself. */
+  /**
+   * Called right before the first byte is written; again if undici wanted to repeat by itself.
+   * It drops a request by throwing, because `controller.abort` also closes the connection. With a
+   * new connection for each expired request, the queue of a stall can grow faster than it drains.
+   */
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#isSettled || this.#isSent) {
-      const reason = new Error("the connection closed before the response");
-      controller.abort(reason);
-      this.fail(reason);
-      return;
+      throw new Error("the connection closed before the response");
     }
     const queuedMs = performance.now() - this.#startedMs;
     if (queuedMs > QUEUED_MS_MAX && this.#request.method !== "GET") {
-      const reason = new QueuedTooLongError(`waited ${Math.round(queuedMs)} ms for a connection`);
-      this.fail(reason);
-      controller.abort(reason);
-      return;
+      throw new QueuedTooLongError(`waited ${Math.round(queuedMs)} ms for a connection`);
     }
     this.#controller = controller;
     this.#isSent = true;
