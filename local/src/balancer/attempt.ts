@@ -4,9 +4,11 @@
  * is known whether the request may be tried elsewhere.
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
+import { Readable } from "node:stream";
 import { decodeProblem, type Picked, type RequestKind } from "@kvcluster/client";
 import { closeAfterUpload, concernsNode, QUEUED_MS_MAX } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
+import type { UpstreamBody } from "./body.ts";
 import { clientHeaders } from "./headers.ts";
 
 /** Why an attempt brought no response for the client. */
@@ -28,6 +30,12 @@ export interface AttemptOwner {
   responseEnded(attempt: Attempt): void;
 }
 
+export interface AttemptRequest {
+  readonly kind: RequestKind;
+  /** The attempt destroys a streamed body when it fails. */
+  readonly body: UpstreamBody;
+}
+
 interface HeldResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
@@ -37,7 +45,7 @@ interface HeldResponse {
 export class Attempt implements Dispatcher.DispatchHandler {
   readonly picked: Picked;
   readonly #owner: AttemptOwner;
-  readonly #kind: RequestKind;
+  readonly #request: AttemptRequest;
   readonly #startedMs = performance.now();
   #controller: Dispatcher.DispatchController | null = null;
   #cancelled: Error | null = null;
@@ -46,8 +54,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #isResponding = false;
   #held: HeldResponse | null = null;
 
-  constructor(picked: Picked, owner: AttemptOwner, kind: RequestKind) {
-    this.#kind = kind;
+  constructor(picked: Picked, owner: AttemptOwner, request: AttemptRequest) {
+    this.#request = request;
     this.picked = picked;
     this.#owner = owner;
   }
@@ -71,18 +79,17 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.cancel(new Error("the client disconnected"));
   }
 
+  /** Drops a request by throwing, because `controller.abort` also closes the connection. */
   onRequestStart(controller: Dispatcher.DispatchController): void {
-    const isRepeat = this.#controller !== null;
+    if (this.#cancelled !== null) throw this.#cancelled;
+    // undici would send a request again when its connection closed under it: not ours to allow.
+    if (this.#controller !== null) throw new Error("the connection closed before the response");
     const queuedMs = performance.now() - this.#startedMs;
-    if (!isRepeat && this.#kind === "write" && queuedMs > QUEUED_MS_MAX) {
+    if (this.#request.kind === "write" && queuedMs > QUEUED_MS_MAX) {
       // The queue time in its headers is out of date. Without a controller it counts as not sent.
-      controller.abort(new Error(`waited ${Math.round(queuedMs)} ms for a connection`));
-      return;
+      throw new Error(`waited ${Math.round(queuedMs)} ms for a connection`);
     }
     this.#controller = controller;
-    if (this.#cancelled !== null) controller.abort(this.#cancelled);
-    // undici would send a request again when its connection closed under it: not ours to allow.
-    else if (isRepeat) controller.abort(new Error("the connection closed before the response"));
   }
 
   onResponseStart(
@@ -130,6 +137,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   onResponseError(_controller: Dispatcher.DispatchController | null, error: Error): void {
+    if (this.#request.body instanceof Readable) this.#request.body.destroy();
     if (this.#isOver) return;
     this.#isOver = true;
     this.#settle({ type: "failed", reason: error.message });

@@ -14,7 +14,7 @@ import {
 import type { ArrivalClock, ErrorCode } from "@kvcluster/protocol";
 import type { Dispatcher } from "undici";
 import { Attempt, type AttemptEnd, type AttemptOwner } from "./attempt.ts";
-import { type RequestBody, takeBody } from "./body.ts";
+import { type RequestBody, takeBody, type UpstreamBody } from "./body.ts";
 import { upstreamHeaders } from "./headers.ts";
 import { sendProblem } from "./responses.ts";
 import type { BalancerLimits } from "./settings.ts";
@@ -147,20 +147,20 @@ export class ProxiedRequest implements AttemptOwner {
     const picked = picker.pick({ preferLeader: this.#prefersLeader(), avoid: this.#avoided });
     this.#avoided.add(picked.url);
     this.#attempts += 1;
-    const attempt = new Attempt(picked, this, this.#kind);
+    const body = this.#body?.open() ?? null;
+    const attempt = new Attempt(picked, this, { kind: this.#kind, body });
     this.#attempt = attempt;
     this.#remember(attempt);
     try {
-      dispatcher.dispatch(this.#dispatchOptions(picked.url), attempt);
+      dispatcher.dispatch(this.#dispatchOptions(picked.url, body), attempt);
     } catch (error) {
       // A request that undici rejects, such as one with an invalid path, wasn't sent.
       attempt.cancel(error instanceof Error ? error : new Error(String(error)));
     }
   }
 
-  #dispatchOptions(origin: string): Dispatcher.DispatchOptions {
+  #dispatchOptions(origin: string, body: UpstreamBody): Dispatcher.DispatchOptions {
     const { rawHeaders, headers, socket, method, url } = this.#request;
-    const body = this.#body?.open() ?? null;
     const remoteAddress = socket.remoteAddress ?? "unknown";
     const sinceArrivalMs = performance.now() - this.#startedMs + this.#waitedMs;
     return {
