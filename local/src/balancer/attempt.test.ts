@@ -7,9 +7,10 @@ import { QUEUED_MS_MAX } from "@kvcluster/protocol";
 import { Client } from "undici";
 import { respondOk, startBackend } from "../../../client/testing/http/backend.ts";
 import { Attempt, type AttemptEnd } from "./attempt.ts";
+import { type RequestBody, takeBody } from "./body.ts";
 
 /** Dispatches a streamed write. `ended` resolves if it brings no response. */
-function dispatchWrite(connection: Client, url: string) {
+function dispatchWrite(connection: Client, url: string, source: RequestBody) {
   const { promise: ended, resolve } = Promise.withResolvers<AttemptEnd>();
   const owner = {
     response: new ServerResponse(new IncomingMessage(new Socket())),
@@ -18,7 +19,8 @@ function dispatchWrite(connection: Client, url: string) {
     connectionEnds: () => {},
     responseEnded: () => {},
   };
-  const body = new Readable({ read: () => {} });
+  const body = source.open();
+  assert.ok(body instanceof Readable);
   const picked = { url, health: "ready", settle: () => {} } as const;
   const attempt = new Attempt(picked, owner, { kind: "write", body });
   connection.dispatch({ path: "/dropped", method: "PUT", body }, attempt);
@@ -40,10 +42,13 @@ test("attempts that end while they wait for a connection don't close it", async 
   const stalled = get("/stalled");
   await node.gotRequests(1);
 
-  const expired = dispatchWrite(connection, node.url);
+  const request = new IncomingMessage(new Socket());
+  request.headers = { "transfer-encoding": "chunked" };
+  const source = await new Promise<RequestBody>((resolve) => takeBody(request, 0, resolve));
+  const expired = dispatchWrite(connection, node.url, source);
   const now = performance.now.bind(performance);
   t.mock.method(performance, "now", () => now() + 2 * QUEUED_MS_MAX);
-  const canceled = dispatchWrite(connection, node.url);
+  const canceled = dispatchWrite(connection, node.url, source);
   canceled.attempt.cancel(new Error("the node is unreachable"));
   assert.ok(canceled.body.destroyed, "it must not read what the next attempt sends");
   stall.resolve();
@@ -55,4 +60,5 @@ test("attempts that end while they wait for a connection don't close it", async 
   }
   assert.deepEqual(node.received, ["GET /stalled", "GET /queued"]);
   assert.equal(sockets.size, 1);
+  assert.ok(source.canSend(), "the write can be retried on another node");
 });

@@ -60,18 +60,21 @@ function collect(request: IncomingMessage, then: (body: RequestBody) => void): v
 
 function streamed(request: IncomingMessage): RequestBody {
   let isStarted = false;
-  /** A stream per attempt: undici destroys the one it was given, also when it never read it. */
+  /** A stream per attempt: a failed one destroys its stream, even if it never read from it. */
   const open = (): Readable => {
     const onData = (chunk: Buffer): void => {
       if (!body.push(chunk)) request.pause();
     };
     const onEnd = (): void => void body.push(null);
+    const pull = (): void => {
+      if (body.destroyed) return;
+      if (!isStarted) request.on("data", onData).once("end", onEnd);
+      isStarted = true;
+      request.resume();
+    };
     const body = new Readable({
-      read: () => {
-        if (!isStarted) request.on("data", onData).once("end", onEnd);
-        isStarted = true;
-        request.resume();
-      },
+      // Deferred, because undici calls `read(0)` just before the attempt may drop the request.
+      read: () => queueMicrotask(pull),
       // The response may come before the body's end (413). The rest is read and forgotten, so that
       // the client gets the response and can use its connection again.
       destroy: (error, done) => {
