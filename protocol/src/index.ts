@@ -149,7 +149,7 @@ export {
   spanLengthsMs,
 } from "./metric-history.ts";
 export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
-export { closeAfterUpload } from "./rejected-upload.ts";
+export { closeAfterUpload, closeOnInput } from "./rejected-upload.ts";
 export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
 export {
   type AuditInUse,

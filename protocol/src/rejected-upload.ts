@@ -1,8 +1,4 @@
-/**
- * Closes a connection whose client still sends the body of a request that has its response. If it
- * were closed at once, the system would reset it, and a client that reads the response only after
- * its upload would never see it (RFC 9112, 9.6).
- */
+/** Closes a connection whose client still sends a request that already has its response. */
 
 /** What is used of a request of `node:http`. */
 interface IncomingUpload {
@@ -15,7 +11,8 @@ interface IncomingUpload {
 
 /**
  * Call before the response ends. From then on, the rest of the body is read and discarded, until
- * the server's time limit for a whole request.
+ * the server's time limit for a whole request. Closing at once would reset the connection, and a
+ * client that reads only after its upload would never see the response (RFC 9112, 9.6).
  */
 export function closeAfterUpload(request: IncomingUpload): void {
   const { socket } = request;
@@ -31,4 +28,21 @@ export function closeAfterUpload(request: IncomingUpload): void {
     request.resume();
     socket.end();
   };
+}
+
+interface Connection {
+  removeAllListeners(event: "data"): unknown;
+  on(event: "data", listener: () => void): unknown;
+  destroy(): unknown;
+}
+
+/**
+ * Call after responding to a request that has timed out. The parser of node:http keeps running
+ * then, so the rest of the rejected request could still arrive and take effect. Closing at once
+ * could reset the connection before the client has read the response.
+ */
+export function closeOnInput(socket: Connection): void {
+  socket.removeAllListeners("data");
+  // This also detaches the parser, which otherwise reads from the socket's handle.
+  socket.on("data", () => socket.destroy());
 }

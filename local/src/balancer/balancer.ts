@@ -14,7 +14,13 @@ import {
   Picker,
   RetryBudget,
 } from "@kvcluster/client";
-import { ARRIVAL_BEAT_MS, ArrivalClock, type ErrorCode, lacksLength } from "@kvcluster/protocol";
+import {
+  ARRIVAL_BEAT_MS,
+  ArrivalClock,
+  closeOnInput,
+  type ErrorCode,
+  lacksLength,
+} from "@kvcluster/protocol";
 import type { Agent } from "undici";
 import { type ConsoleSignIn, SIGN_IN_PATH } from "../console-sign-in.ts";
 import type { Attempt } from "./attempt.ts";
@@ -321,4 +327,5 @@ function rejectConnection(error: NodeJS.ErrnoException, socket: Socket): void {
       `content-type: application/problem+json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n` +
       `connection: close\r\n\r\n${body}`,
   );
+  if (code === "REQUEST_TIMEOUT") closeOnInput(socket);
 }

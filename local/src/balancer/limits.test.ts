@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
@@ -77,6 +78,25 @@ test("what is not HTTP, not a path or not a method is rejected with a document",
     "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n";
   assert.match(await sendRaw(balancer, both), /^HTTP\/1.1 400 /);
   assert.deepEqual(a.received, []);
+});
+
+test("a write that is completed after its REQUEST_TIMEOUT isn't forwarded", async () => {
+  const a = await startBackend("a");
+  const limits = { clientHeadersTimeoutMs: 200, clientRequestTimeoutMs: 200 };
+  const balancer = await startBalancer([a], limits);
+  const { hostname, port } = new URL(balancer.address);
+  const request = "PUT /v1/kv/k HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\n12";
+  for (const sent of [0, 10, request.length - 1]) {
+    const socket = connect(Number(port), hostname);
+    const closed = new Promise((resolve) => socket.on("error", () => {}).once("close", resolve));
+    socket.write(request.slice(0, sent));
+    const [response] = await once(socket, "data");
+    socket.write(request.slice(sent));
+    assert.match(String(response), /^HTTP\/1\.1 408 .*"code":"REQUEST_TIMEOUT"/s);
+    await closed;
+  }
+  await fetch(`${balancer.address}/later`);
+  assert.deepEqual(a.received, ["GET /later"]);
 });
 
 test("the status page shows nodes, leader and totals", async () => {

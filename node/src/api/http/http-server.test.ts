@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { until } from "../../../testing/api/http/api.ts";
-import { HOST, listen, Wire } from "../../../testing/api/http/wire.ts";
+import { HOST, listen, listenSecurely, Wire } from "../../../testing/api/http/wire.ts";
 
 test("requests pipelined on one connection get their responses in order", async () => {
   await using on = await listen();
@@ -75,6 +75,25 @@ test("a body that comes too slowly is REQUEST_TIMEOUT, and nothing is written", 
   assert.equal(on.api.node.memory.proposals, 0);
   await until(() => on.api.server.inFlight === 0);
 });
+
+for (const [name, start] of Object.entries({ TCP: listen, TLS: listenSecurely })) {
+  test(`the rest of a write that got REQUEST_TIMEOUT has no effect (${name})`, async () => {
+    await using on = await start("--timeouts.headersMs=100", "--timeouts.bodyMs=200");
+    const request = ["PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 2", "", "12"].join(
+      "\r\n",
+    );
+    for (const sent of [0, 10, request.length - 1]) {
+      await using wire = await on.open();
+      wire.socket.once("data", () => wire.socket.write(request.slice(sent)));
+      wire.socket.write(request.slice(0, sent));
+      await wire.untilClosed();
+      assert.deepEqual(wire.statuses, [408]);
+      await using later = await on.open();
+      await later.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth).until(1);
+      assert.equal(on.api.node.memory.proposals, 0, `after ${sent} bytes`);
+    }
+  });
+}
 
 test("an expectation other than 100-continue is EXPECTATION_FAILED", async () => {
   await using on = await listen();

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
-import type { ErrorCode } from "@kvcluster/protocol";
+import { closeOnInput, type ErrorCode } from "@kvcluster/protocol";
 import { ApiError, type ApiLog } from "../../../service/index.ts";
 import type { RequestMetrics } from "../exchange.ts";
 import { problemResponse } from "../response/problem.ts";
@@ -57,4 +57,5 @@ export function respondToConnectionError(
   for (let i = 0; i < headers.length; i += 2) lines.push(`${headers[i]}: ${headers[i + 1]}`);
   lines.push(`content-length: ${Buffer.byteLength(body)}`, "", "");
   socket.end(`${lines.join("\r\n")}${body}`);
+  if (code === "REQUEST_TIMEOUT") closeOnInput(socket);
 }
