@@ -6,10 +6,15 @@ import { Recorder } from "./recorder.test-kit.ts";
 import { Site } from "./site.test-kit.ts";
 import { type Step, steps } from "./steps.test-kit.ts";
 
+const numberOf = (step: Step): number => steps.indexOf(step) + 1;
+
+/** The numbers of the steps to leave out, such as `SKIP=8,9,10`. */
+const SKIP = process.env["SKIP"]?.split(",").map(Number) ?? [];
+
 async function runStep(step: Step, site: Site, recorder: Recorder): Promise<void> {
   const { cluster, load } = site;
   const term = async () => metric(await cluster.leader(), "kvcluster_raft_term");
-  const [termBefore, end] = [await term(), recorder.begin(step.name)];
+  const [termBefore, end] = [await term(), recorder.begin(numberOf(step), step.name)];
   const [outcome] = await Promise.allSettled([step.run(site)]);
   const [elections, errors] = [(await term()) - termBefore, load.errors.splice(0)];
   const result = outcome.status === "fulfilled" ? outcome.value : "**Failed**";
@@ -28,7 +33,7 @@ test("a large store", async (t) => {
   await using site = new Site();
   await site.cluster.form();
   using recorder = new Recorder(site);
-  for (const step of steps) {
+  for (const step of steps.filter((one) => !SKIP.includes(numberOf(one)))) {
     await t.test(step.name, () =>
       runStep(step, site, recorder).catch((error: unknown) => {
         site.cluster.showLogs();

@@ -44,10 +44,10 @@ export class Recorder implements Disposable {
   }
 
   /** Returns a function that ends the step. */
-  begin(name: string): (outcome: Outcome) => Promise<void> {
+  begin(number: number, name: string): (outcome: Outcome) => Promise<void> {
     const { latencies } = this.#site.load;
     const [minute, sample, put] = [this.#minute, this.#samples.length, latencies.length];
-    const label = `${this.#marks.length + 1}`;
+    const label = `${number}`;
     this.#marks.push({ x: minute, label });
     return async ({ result, elections, errors }) => {
       await this.#sample();
@@ -78,7 +78,7 @@ export class Recorder implements Disposable {
     const series = [{ name: "p99", points: this.#latencies }];
     return writeReport({
       suite: "large-store",
-      variables: ["KEYS"],
+      variables: ["KEYS", "SKIP"],
       markdown: table([...header, "Memory, MiB", "Disk, GB", "Result"], this.#rows),
       charts: {
         memory: byNode("Memory without the page cache, MiB", "memoryMiB"),
