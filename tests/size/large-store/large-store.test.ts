@@ -20,7 +20,9 @@ async function runStep(step: Step, site: Site, recorder: Recorder): Promise<void
   const result = outcome.status === "fulfilled" ? outcome.value : "**Failed**";
   await end({ result, elections, errors: errors.length });
   console.log(`${step.name}: ${result}. See ${recorder.write()}`);
-  for (const error of errors.slice(0, 20)) console.log(`  ${error}`);
+  for (const [request, failed] of Map.groupBy(errors, (error) => error.split(":")[0])) {
+    console.log([`  ${request}: ${failed.length} failed`, ...failed.slice(0, 10)].join("\n    "));
+  }
   if (outcome.status === "rejected") throw outcome.reason;
   assert.equal(site.oomKills, 0, "a process exceeded its memory");
   cluster.assertNoUnexpectedEnd();

@@ -78,7 +78,7 @@ export class SteadyLoad {
 
   #track(name: string, request: () => Promise<unknown>): void {
     const pending = request()
-      .catch((error) => this.errors.push(`${name}: ${error}`))
+      .catch((error) => this.errors.push(`${name}: ${new Date().toISOString()} ${error}`))
       .finally(() => this.#pending.delete(pending));
     this.#pending.add(pending);
   }
