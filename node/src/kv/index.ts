@@ -14,7 +14,7 @@ export { isGuest, LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
 export { tenuresFrom } from "./apply/shard.ts";
-export type { EffectSink, LeaseMarks, StateView } from "./apply/state.ts";
+export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
 export { holdsFor, satisfies } from "./apply/transaction.ts";
 export { archiveStateFormat } from "./archive.ts";
 export {

@@ -60,6 +60,10 @@ export interface EngineIterator {
 export interface EngineBatch {
   put(key: Uint8Array, value: Uint8Array): void;
   delete(key: Uint8Array): void;
+  /** Whether `deleteRange` may be called. RocksDB needs the native add-on for it. */
+  readonly canDeleteRange: boolean;
+  /** Like `Engine.deleteRange`. `start` must be before `end`. */
+  deleteRange(start: Uint8Array, end: Uint8Array): void;
   /**
    * Adds one to a counter (64 bits, little-endian) without reading it. Unlike a put of the total,
    * this reveals an earlier batch that was lost.
@@ -103,7 +107,7 @@ export interface Engine {
   write(batch: EngineBatch, options: WriteOptions): void;
   /**
    * Deletes [start, end) with one range tombstone, which isn't synced. The cost doesn't depend on
-   * the number of rows, but reads have to skip the tombstone until the files are merged.
+   * the number of rows, and an iterator seeks past them.
    */
   deleteRange(start: Uint8Array, end: Uint8Array): void;
   /**

@@ -90,6 +90,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   packedHistoryBytes: 16 * 1024,
   packedChangesMax: 128,
   rangeRowsMax: 256,
+  pointTombstonesMax: 1024,
   historyAheadBytes: 1024 * 1024,
   prefetchKeysMax: 4096,
   valuesPerStep: 1024,

@@ -24,6 +24,7 @@ type Tree = InstanceType<typeof BTree<string, Uint8Array>>;
 /** What becomes of one row; a null value removes it. */
 type Operation =
   | { readonly type: "set"; readonly key: string; readonly value: Uint8Array | null }
+  | { readonly type: "deleteRange"; readonly key: string; readonly end: string }
   | { readonly type: "increment"; readonly key: string };
 
 /** Older unsynced batches become durable by themselves, as when RocksDB flushes a memtable. */
@@ -131,7 +132,7 @@ export class MemoryEngine implements Engine {
 
   deleteRange(start: Uint8Array, end: Uint8Array): void {
     const batch = new MemoryBatch();
-    this.#tree.forRange(toText(start), toText(end), false, (key) => batch.delete(toBytes(key)));
+    batch.deleteRange(start, end);
     this.write(batch, { sync: false });
   }
 
@@ -170,6 +171,12 @@ export class MemoryEngine implements Engine {
       this.#tree.set(key, plusOne(this.#tree.get(key)));
       return;
     }
+    if (operation.type === "deleteRange") {
+      for (const [row] of this.#tree.getRange(key, operation.end, false)) {
+        this.#execute({ type: "set", key: row, value: null });
+      }
+      return;
+    }
     this.#corruptRows.delete(key);
     if (operation.value === null) this.#tree.delete(key);
     else this.#tree.set(key, operation.value);
@@ -193,6 +200,7 @@ function plusOne(row: Uint8Array | undefined): Uint8Array {
 }
 
 class MemoryBatch implements EngineBatch {
+  readonly canDeleteRange = true;
   #operations: Operation[] = [];
   #bytes = 0;
 
@@ -212,6 +220,11 @@ class MemoryBatch implements EngineBatch {
   delete(key: Uint8Array): void {
     this.#operations.push({ type: "set", key: toText(key), value: null });
     this.#bytes += key.length;
+  }
+
+  deleteRange(start: Uint8Array, end: Uint8Array): void {
+    this.#operations.push({ type: "deleteRange", key: toText(start), end: toText(end) });
+    this.#bytes += start.length + end.length;
   }
 
   increment(key: Uint8Array): void {

@@ -32,6 +32,7 @@ function drawOptions(draw: Draw): StateMachineOptions {
     packedHistoryBytes: pick(draw, 100, 1000, 16_384),
     packedChangesMax: draw(4) === 0 ? draw(3) : 128,
     rangeRowsMax: pick(draw, 1, 3, 256),
+    pointTombstonesMax: pick(draw, 0, 2, 256),
     historyAheadBytes: pick(draw, 1, 100, 2 ** 20),
     prefetchKeysMax: pick(draw, 1, 7, 4096),
     valuesPerStep: pick(draw, 1, 3, 1024),

@@ -38,6 +38,10 @@ function deleteAll(state: StateMachine): void {
   applyAll(state, { type: "deleteRange", ...range, keysMax: KEYS, bytesMax: 2 ** 24 });
 }
 
+function deleteEach(state: StateMachine): void {
+  applyAll(state, ...Array.from({ length: KEYS }, (_, at) => remove(keyOf(at))));
+}
+
 function bytesOf(engine: RocksEngine, pattern: string): number {
   const files = globSync(join(engine.path, pattern));
   return files.reduce((sum, path) => sum + statSync(path).size, 0);
@@ -47,7 +51,7 @@ if (addon.storage !== null) {
   test("reads let other work run while they pass deleted keys", async (t) => {
     const engine = await openEngine(t);
     const state = fill(engine, 0);
-    deleteAll(state);
+    deleteEach(state);
     const live = ["a", "b", keyOf(511), keyOf(1024), keyOf(30_000), "z"];
     const rewrite = (): void => {
       for (let n = 0; n < 600; n += 1)
@@ -74,11 +78,26 @@ if (addon.storage !== null) {
     assert.partialDeepStrictEqual(await pausing(() => reader.scan(count)), { count: live.length });
   });
 
-  for (const valueBytes of [1000, 2000]) {
-    test(`an idle store frees the space of deleted values of ${valueBytes} bytes`, async (t) => {
+  test("a list doesn't step over the keys of large range deletes", async (t) => {
+    const engine = await openEngine(t);
+    const state = fill(engine, 0);
+    for (let at = 0; at < KEYS; at += 10_000) {
+      const range = { start: bytes(keyOf(at)), end: bytes(keyOf(at + 10_000)) };
+      applyAll(state, { type: "deleteRange", ...range, keysMax: KEYS, bytesMax: 2 ** 24 });
+    }
+    applyAll(state, put(keyOf(30_000), ""));
+    const defer = () => assert.fail("the list took more than one time slice");
+    const page = await new EngineReader(engine, { ...READER_DEFAULTS, defer }).scan(EVERYTHING);
+    assert.equal(page.type === "page" && page.rows.length, 1);
+  });
+
+  for (const [valueBytes, deleteKeys] of [1000, 2000].flatMap((size) =>
+    [deleteAll, deleteEach].map((deletes) => [size, deletes] as const),
+  )) {
+    test(`an idle store frees ${valueBytes}-byte values after ${deleteKeys.name}`, async (t) => {
       const engine = await openEngine(t);
       const state = fill(engine, valueBytes);
-      deleteAll(state);
+      deleteKeys(state);
       applyAll(state, { type: "compact", revision: toRevision(state.summary.revision) });
       while (state.isCompactionPending) state.removeCompacted();
       const isFree = () => bytesOf(engine, "*.{sst,log}") < (KEYS * valueBytes) / 10;

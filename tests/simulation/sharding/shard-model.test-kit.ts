@@ -14,6 +14,7 @@ import {
   isGuest,
   type KvRecord,
   type LeaseMarks,
+  type RangeDelete,
   type Revision,
   type ShardStep,
   type StateView,
@@ -164,6 +165,10 @@ export class ShardModel implements StateView, EffectSink {
   delete(key: Uint8Array, revision: Revision, { lease }: StoredRecord): void {
     if (this.#requestId === null && this.owns(toBound(key))) this.#endedLeases.push(lease);
     this.#change(key, revision, undefined);
+  }
+
+  deleteInRange(key: Uint8Array, { revision }: RangeDelete, previous: StoredRecord): void {
+    this.delete(key, revision, previous);
   }
 
   load(bytes: Uint8Array, record: KvRecord | undefined): void {

@@ -69,12 +69,14 @@ export function deleteSpan(
   sink: EffectSink,
   span: KeySpan & { readonly revision: Revision },
 ): number {
-  let count = 0;
+  const { start, end, revision } = span;
+  let deleted = 0;
   for (const { key, record } of rowsIn(view, span)) {
-    sink.delete(key, span.revision, record);
-    count += 1;
+    if (end === null) sink.delete(key, revision, record);
+    else sink.deleteInRange(key, { start, end, revision, deleted }, record);
+    deleted += 1;
   }
-  return count;
+  return deleted;
 }
 
 export function applyBatch(

@@ -42,10 +42,22 @@ export interface StateView extends LeaseView, ReencryptionView {
 
 export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "span">>;
 
+/** The progress of a command that deletes all keys of a range, and puts none there. */
+export interface RangeDelete {
+  readonly start: Uint8Array;
+  /** Exclusive; empty: to the last key. */
+  readonly end: Uint8Array;
+  readonly revision: Revision;
+  /** Keys that it has deleted before this one. */
+  readonly deleted: number;
+}
+
 /** Receives the effects of a command in order. Only an import has several revisions. */
 export interface EffectSink {
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
+  /** Like `delete`. It must be called for every key of the range. */
+  deleteInRange(key: Uint8Array, of: RangeDelete, previous: StoredRecord): void;
   /** A lease that exists keeps its keys. */
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void;
   /** Changes a lease that exists, but not its timer. */

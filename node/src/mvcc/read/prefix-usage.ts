@@ -94,6 +94,10 @@ export class PrefixUsage {
         this.#change(key, previous, undefined);
         sink.delete(key, revision, previous);
       },
+      deleteInRange: (key, of, previous) => {
+        this.#change(key, previous, undefined);
+        sink.deleteInRange(key, of, previous);
+      },
       replaceValue: (key, value, record) => {
         this.#change(key, record, withValue(record, value));
         sink.replaceValue(key, value, record);

@@ -31,6 +31,7 @@ import {
   type LeaseMarks,
   leaseKey,
   NO_LEASE,
+  type RangeDelete,
   type Revision,
   recordBytes,
   revisionAfter,
@@ -102,6 +103,8 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly packedChangesMax: number;
   /** Rows that a range delete reads at a time. */
   readonly rangeRowsMax: number;
+  /** A range delete of more keys than this writes one range tombstone for all of them. */
+  readonly pointTombstonesMax: number;
   /** Size from which a command writes the history of its deletes ahead, and of those batches. */
   readonly historyAheadBytes: number;
   /** For a replay: called before the first change of each revision. After it throws, reopen. */
@@ -143,6 +146,7 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #segment: CurrentSegment;
   readonly #events: BatchRow;
   readonly #rangeRowsMax: number;
+  readonly #pointTombstonesMax: number;
   readonly #leases: PendingLeases;
   readonly #idempotency: PendingIdempotency;
   /** Changes so far at the latest revision. */
@@ -156,6 +160,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#rangeRowsMax = options.rangeRowsMax;
     const batch = engine.createBatch();
     this.#batch = batch;
+    this.#pointTombstonesMax = batch.canDeleteRange ? options.pointTombstonesMax : Infinity;
     this.#ahead = engine.createBatch();
     this.#onRevision = options.onRevision;
     this.#aheadBytes = options.historyAheadBytes;
@@ -279,6 +284,29 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void {
+    this.#batch.delete(this.#noteDelete(key, revision, previous));
+  }
+
+  /**
+   * Until files are merged, a list steps over every point tombstone, but seeks past a range
+   * tombstone. Small deletes don't get one, because RocksDB steps over the covered rows of the same
+   * memtable without a pause, and with all their versions.
+   */
+  deleteInRange(key: Uint8Array, of: RangeDelete, previous: StoredRecord): void {
+    const row = this.#noteDelete(key, of.revision, previous);
+    if (of.deleted < this.#pointTombstonesMax) {
+      this.#batch.delete(row);
+    } else if (of.deleted === this.#pointTombstonesMax) {
+      const { start, end } = currentRange(of.start, of.end);
+      this.#batch.deleteRange(start, end);
+    }
+  }
+
+  /**
+   * Does all of a delete but remove the current record.
+   * @returns the key of that record's row, in the scratch buffer
+   */
+  #noteDelete(key: Uint8Array, revision: Revision, previous: StoredRecord): Uint8Array {
     const { scratch, bytes } = this.#reserve(key, previous, previous);
     const eventEnd = this.#putEvent(revision, {
       type: "delete",
@@ -289,7 +317,6 @@ export class PendingEffects implements StateView, EffectSink {
     bytes[eventEnd] = TAG_KEY;
     bytes.set(key, eventEnd + 1);
     const keyEnd = eventEnd + 1 + key.length;
-    this.#batch.delete(bytes.subarray(eventEnd, keyEnd));
     const history = this.#historyBatch(revision);
     this.#superseded.add(keyEnd, { key, record: previous }, history);
     const segment = this.#segment.first;
@@ -299,6 +326,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.stats.keys -= 1;
     this.#leases.move(key, previous.lease, NO_LEASE);
     this.#overlay.delete(key);
+    return bytes.subarray(eventEnd, keyEnd);
   }
 
   /**

@@ -8,7 +8,7 @@ import type { DatabaseContext } from "./rocksdb-reads.ts";
 const ONE = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 0);
 const NO_VALUE = new Uint8Array(0);
 /** `ValueType` in RocksDB's db/dbformat.h. */
-const types = { delete: 0, put: 1, merge: 2 } as const;
+const types = { delete: 0, put: 1, merge: 2, deleteRange: 15 } as const;
 
 interface Records {
   add(type: number, key: Uint8Array, value: Uint8Array): void;
@@ -19,10 +19,12 @@ interface Records {
 export class RocksBatch implements EngineBatch {
   operations = 0;
   bytes = 0;
+  readonly canDeleteRange: boolean;
   readonly #records: Records;
 
   /** @param native null: the binding, which takes a call for each record */
   constructor(native: StorageAddon | null) {
+    this.canDeleteRange = native !== null;
     this.#records = native === null ? createBindingRecords() : new PackedRecords(native);
   }
 
@@ -32,6 +34,11 @@ export class RocksBatch implements EngineBatch {
 
   delete(key: Uint8Array): void {
     this.#add(types.delete, key, NO_VALUE);
+  }
+
+  deleteRange(start: Uint8Array, end: Uint8Array): void {
+    if (!this.canDeleteRange) throw new TypeError("the binding's batch can't delete a range");
+    this.#add(types.deleteRange, start, end);
   }
 
   increment(key: Uint8Array): void {
