@@ -23,7 +23,7 @@ async function valuesAt(engine: MemoryEngine, revision: number): Promise<readonl
 for (const isCompacted of [false, true]) {
   const name = isCompacted ? "a crash and a compaction" : "a crash";
   test(`${name} between the batches of a delete can't lose a version`, async () => {
-    for (let kept = 0; kept <= KEYS.length; kept += 1) {
+    for (let kept = 0; kept < KEYS.length; kept += 1) {
       const before = new MemoryEngine();
       const options = { ...STATE_MACHINE_DEFAULTS, historyAheadBytes: 1 };
       // The delete starts a new segment before the crash, but wouldn't after it.
@@ -33,7 +33,8 @@ for (const isCompacted of [false, true]) {
       if (isCompacted) applyAll(first, { type: "compact", revision });
       first.sync();
       applyAll(first, deleteAll);
-      assert.equal(before.unsyncedBatches, KEYS.length + 1);
+      // The first key's history fills the main batch. Each other key gets a batch ahead of it.
+      assert.equal(before.unsyncedBatches, KEYS.length);
 
       const engine = before.crash(kept);
       const state = StateMachine.open(engine, options);
