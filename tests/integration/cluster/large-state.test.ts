@@ -78,9 +78,12 @@ if (addon.storage !== null) {
     assert.partialDeepStrictEqual(await pausing(() => reader.scan(count)), { count: live.length });
   });
 
-  test("a list doesn't step over the keys of large range deletes", async (t) => {
+  test("a list passes large range deletes of flushed keys in one time slice", async (t) => {
     const engine = await openEngine(t);
     const state = fill(engine, 0);
+    // RocksDB only seeks past the rows that aren't in the tombstone's own memtable.
+    engine.suggestFlush();
+    await eventually("the keys are in a table file", () => bytesOf(engine, "*.sst") > 0);
     for (let at = 0; at < KEYS; at += 10_000) {
       const range = { start: bytes(keyOf(at)), end: bytes(keyOf(at + 10_000)) };
       applyAll(state, { type: "deleteRange", ...range, keysMax: KEYS, bytesMax: 2 ** 24 });
