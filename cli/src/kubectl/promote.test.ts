@@ -33,3 +33,36 @@ test("a repeated promotion reports the loss, and changes nothing", async () => {
   assert.match((await kubectl.plugin(["promote", "store"])).out, /at most 4 s are lost/);
   assert.doesNotMatch(kubectl.calls().join(), /patch/);
 });
+
+const ready = [{ type: "Ready", status: "True" }];
+
+test("a standby that the operator has blocked isn't changed, and the error says why", async () => {
+  const conditions = [{ type: "Progressing", status: "False", message: "delete pvc/data-store-0" }];
+  const kubectl = standby({ conditions, blocked: ["RestoreBlocked"] });
+  const { err } = await kubectl.plugin(["promote", "store", "--force", "--yes"]);
+  assert.match(err, /nothing was changed: delete pvc\/data-store-0/);
+  assert.doesNotMatch(kubectl.calls().join(), /patch/);
+});
+
+test("a standby isn't changed while its status describes an earlier spec", async () => {
+  const kubectl = standby({ observedGeneration: -1 });
+  assert.match((await kubectl.plugin(["promote", "store", "--wait=1s"])).err, /hasn't reported/);
+  assert.doesNotMatch(kubectl.calls().join(), /patch/);
+});
+
+test("a stalled promotion fails without waiting for the deadline", async () => {
+  const kubectl = standby({ conditions: [{ type: "Stalled", status: "True", message: "Denied" }] });
+  assert.match((await kubectl.plugin(["promote", "store"])).err, /can't continue: Denied/);
+});
+
+test("a promotion reports that the old primary wasn't fenced", async () => {
+  const restore = { lostSecondsMax: 4, fenceError: "AccessDenied: no" };
+  const kubectl = standby({ clusterId: "a", conditions: ready, restore });
+  assert.match((await kubectl.plugin(["promote", "store"])).out, /isn't recorded .*AccessDenied/);
+});
+
+test("an earlier promotion isn't reported as a success once the store is demoted", async () => {
+  const conditions = [...ready, { type: "Degraded", status: "True", reason: "Demoted" }];
+  const kubectl = standby({ clusterId: "a", conditions, restore: { lostSecondsMax: 0 } });
+  assert.match((await kubectl.plugin(["promote", "store"])).err, /is now demoted/);
+});

@@ -6,7 +6,7 @@ import { undoDemotion } from "../backup/promote.ts";
 import { actionOf, type Session } from "../session.ts";
 import { parseDuration } from "../settings.ts";
 import { findCluster, type PluginParts } from "./connect.ts";
-import { unlessUnreachable } from "./kubectl.ts";
+import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 
 const RESOURCE = "kvclusters.kvcluster.io";
 const POLL_MS = 2_000;
@@ -17,6 +17,122 @@ interface PromoteFlags {
   readonly wait: string;
 }
 
+/** What a promotion reads of a KVCluster. */
+interface Standby {
+  readonly follows: boolean;
+  readonly mode: string | undefined;
+  readonly clusterId: string | undefined;
+  /** Whether the status describes the present spec. */
+  readonly isCurrent: boolean;
+  readonly isReady: boolean;
+  readonly isDemoted: boolean;
+  readonly progress: string | undefined;
+  /** Why the operator can't continue until somebody acts. */
+  readonly obstacle: string | undefined;
+  /** Why it has made no progress for a while. */
+  readonly stall: string | undefined;
+  /** Set only by a promotion. */
+  readonly lostSecondsMax: number | undefined;
+  readonly fenceError: string | undefined;
+}
+
+function decodeStandby(document: unknown): Standby {
+  const { metadata, spec, status = {} } = Object(document);
+  const { clusterId, restore = {}, conditions = [], blocked = [] } = status;
+  const [ready, progressing, degraded, stalled] = [
+    "Ready",
+    "Progressing",
+    "Degraded",
+    "Stalled",
+  ].map((type) => Object(conditions.find((one: unknown) => Object(one).type === type)));
+  const archive = spec?.bootstrap?.restore?.archive;
+  return {
+    ...{ clusterId, follows: archive?.follow === true, mode: archive?.promote },
+    isCurrent: status.observedGeneration === metadata.generation,
+    isReady: ready.status === "True",
+    // The reason names only the most severe problem, and the message lists all.
+    isDemoted: degraded.reason === "Demoted" || /\bdemoted\b/.test(degraded.message ?? ""),
+    progress: ready.message,
+    obstacle: blocked.includes("RestoreBlocked") ? progressing.message : undefined,
+    stall: stalled.status === "True" ? stalled.message : undefined,
+    lostSecondsMax: restore.lostSecondsMax,
+    fenceError: restore.fenceError,
+  };
+}
+
+interface Promotion {
+  readonly session: Session;
+  readonly kubectl: Kubectl;
+  readonly name: string;
+  readonly deadlineMs: number;
+}
+
+/** Polls until `isDone` accepts a current status. @returns null at the deadline */
+async function awaitStatus(
+  { kubectl, name, deadlineMs }: Promotion,
+  isDone: (standby: Standby) => boolean | Promise<boolean>,
+): Promise<Standby | null> {
+  for (; ; await pause(POLL_MS)) {
+    const document = await unlessUnreachable(kubectl.get(RESOURCE, name));
+    const standby = document === null ? null : decodeStandby(document);
+    if (standby?.isCurrent && (await isDone(standby))) return standby;
+    if (performance.now() + POLL_MS >= deadlineMs) return null;
+  }
+}
+
+function notStandby(name: string): Error {
+  return new Error(`${name} isn't a standby. To undo a demotion: kubectl kv demote ${name} --undo`);
+}
+
+/** Sets `promote`, unless the operator already knows that the standby can't take over. */
+async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Promise<void> {
+  const { session, kubectl, name } = promotion;
+  const standby = await awaitStatus(promotion, () => true);
+  if (standby === null) {
+    throw new Error(
+      `the operator hasn't reported on ${name}, so nothing was changed. Is it running?`,
+    );
+  }
+  if (standby.clusterId !== undefined) return;
+  if (standby.obstacle !== undefined) {
+    throw new Error(`${name} can't be promoted, and nothing was changed: ${standby.obstacle}`);
+  }
+  if (flags.force === true && flags.yes !== true) {
+    await session.requireConfirmation(`Promote ${name}, and lose the writes that aren't archived?`);
+  }
+  const mode = flags.force === true ? "Forced" : (standby.mode ?? "Planned");
+  const patch = { spec: { bootstrap: { restore: { archive: { promote: mode } } } } };
+  await kubectl.run("patch", RESOURCE, name, "--type=merge", `--patch=${JSON.stringify(patch)}`);
+}
+
+/** @returns null at the deadline. @throws Error as soon as waiting can't help */
+function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
+  const { session, name } = promotion;
+  let shown = "";
+  return awaitStatus(promotion, async (standby) => {
+    const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
+    if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
+    if (obstacle !== undefined) {
+      const next = "The operator continues it once that is resolved";
+      throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);
+    }
+    if (clusterId !== undefined && standby.isReady) return true;
+    if (progress !== shown && !session.wantsDocuments) await session.note(progress);
+    shown = progress;
+    return false;
+  });
+}
+
+function describeLoss({ lostSecondsMax, fenceError }: Standby): string {
+  const loss =
+    lostSecondsMax === 0
+      ? "No write was lost"
+      : `Writes of at most ${lostSecondsMax} s are lost. Stop the old primary`;
+  if (fenceError === undefined) return loss;
+  const risk = "so nothing keeps the old primary from accepting writes";
+  return `${loss}\nThe promotion isn't recorded in the archive, ${risk}: ${fenceError}`;
+}
+
 async function promote(
   session: Session,
   [named = ""]: readonly string[],
@@ -25,39 +141,25 @@ async function promote(
   const waitMs = parseDuration(flags.wait, "--wait") * 1_000;
   const { cluster, kubectl } = await findCluster(named, session.flags, session.streams);
   const name = cluster.store;
-  const { spec, status } = Object(await kubectl.get(RESOURCE, name));
-  const archive = spec?.bootstrap?.restore?.archive;
-  const hasStore = status?.clusterId !== undefined;
-  if (archive?.follow !== true || (hasStore && status.restore?.lostSecondsMax === undefined)) {
-    throw new Error(`${name} isn't a standby. To undo a demotion: kubectl kv demote --undo`);
-  }
+  const promotion = { session, kubectl, name, deadlineMs: performance.now() + waitMs };
+  const before = decodeStandby(await kubectl.get(RESOURCE, name));
+  if (!before.follows) throw notStandby(name);
   // A repeated command only waits for the promotion, and reports its result.
-  if (!hasStore && flags.force === true && flags.yes !== true) {
-    await session.requireConfirmation(`Promote ${name}, and lose the writes that aren't archived?`);
+  if (before.clusterId === undefined) await requestPromotion(promotion, flags);
+  const after = await awaitPromotion({ ...promotion, deadlineMs: performance.now() + waitMs });
+  if (after === null) {
+    throw new Error(
+      `${name} isn't Ready after ${flags.wait}. The operator continues the promotion`,
+    );
   }
-  const mode = flags.force === true ? "Forced" : (archive.promote ?? "Planned");
-  const patch = { spec: { bootstrap: { restore: { archive: { promote: mode } } } } };
-  if (!hasStore)
-    await kubectl.run("patch", RESOURCE, name, "--type=merge", `--patch=${JSON.stringify(patch)}`);
-  const deadlineMs = performance.now() + waitMs;
-  for (let shown = ""; performance.now() < deadlineMs; await pause(POLL_MS)) {
-    const live = Object(await unlessUnreachable(kubectl.get(RESOURCE, name)));
-    const { conditions = [], clusterId, restore = {} } = live.status ?? {};
-    const ready = conditions.find((one: unknown) => Object(one).type === "Ready") ?? {};
-    if (clusterId !== undefined && ready.status === "True") {
-      const { lostSecondsMax, fenceError } = restore;
-      const loss =
-        lostSecondsMax === 0
-          ? "No write was lost"
-          : `Writes of at most ${lostSecondsMax} s are lost. Stop the old primary`;
-      const result = { clusterId, lostSecondsMax, fenceError };
-      return await session.print(result, `promoted ${name}. ${loss}`);
-    }
-    const { message = shown } = ready;
-    if (message !== shown && !session.wantsDocuments) await session.note(message);
-    shown = message;
+  if (after.isDemoted) {
+    const advice =
+      "To switch back to it, make it a standby (docs/operations/archive-kubernetes.md)";
+    throw new Error(`${name} was promoted, but is now demoted and read-only. ${advice}`);
   }
-  throw new Error(`${name} isn't Ready after ${flags.wait}. The operator continues the promotion`);
+  const { clusterId, lostSecondsMax, fenceError } = after;
+  const done = before.clusterId === undefined ? `promoted ${name}` : `${name} was already promoted`;
+  await session.print({ clusterId, lostSecondsMax, fenceError }, `${done}. ${describeLoss(after)}`);
 }
 
 async function demoteOrUndo(

@@ -153,3 +153,52 @@ test("a planned promotion can be forced, also after the primary was resharded", 
     assert.equal(parent.cluster.status?.restore?.lostSecondsMax, 7);
   }
 });
+
+function deleteClaims(shard: ShardedStage["parent"]): void {
+  shard.mayLoseData = true;
+  for (const claim of shard.kubernetes.claims) claim.isDeleting = true;
+}
+
+test("a former primary becomes a standby only when the claims of all shards are gone", async () => {
+  const stage = begin(0, { ...archiving(), ...sharded(2) });
+  await stage.settle();
+  const [parent, second] = stage.world.shards;
+  parent.delete();
+  await stage.wait(1);
+  Object.assign(parent.restore.archive, { shards: 2, isDemoted: true });
+  parent.create({ ...archiving({ follow: true, promote: "Planned" }), ...sharded(2) });
+  for (const shard of [parent, second]) {
+    await stage.wait(2);
+    assert.match(
+      condition(parent, "Progressing"),
+      new RegExp(`delete pvc/data-${shard.kubernetes.name}-0`),
+    );
+    assert.deepEqual(parent.cluster.status?.blocked, ["RestoreBlocked"]);
+    assert.deepEqual(
+      [parent.kubernetes.statefulSet, parent.restore.observePlanPod()],
+      [null, null],
+    );
+    deleteClaims(shard);
+  }
+  await reaches(stage, /^True Restoring: pod demo-restore is restoring/);
+});
+
+test("a restored shard 0 isn't combined with the retained volumes of other shards", async () => {
+  const stage = begin(0, { ...archiving(), ...sharded(2) });
+  await stage.settle();
+  const { parent } = stage;
+  const { spec } = parent.cluster;
+  parent.delete();
+  deleteClaims(parent);
+  await stage.wait(1);
+  parent.restore.archive.shards = 2;
+  parent.create(spec);
+  await reaches(stage, /^False RestoreFailed: shard 0 has no volumes.* delete pvc\/data-demo-s1-0/);
+});
+
+test("a promotion that the archive rejects is reported as blocked", async () => {
+  const stage = begin(1, archiving({ follow: true, promote: "Forced" }));
+  stage.parent.restore.archive.error = "TIMELINE_REPLACED: another standby was promoted";
+  await reaches(stage, /^False RestoreFailed: .*TIMELINE_REPLACED/);
+  assert.deepEqual(stage.parent.cluster.status?.blocked, ["RestoreBlocked"]);
+});

@@ -80,3 +80,16 @@ export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
   const { s3, persistentVolumeClaim } = backup;
   return { ...restore, ...(s3 && { s3 }), ...(persistentVolumeClaim && { persistentVolumeClaim }) };
 }
+
+/**
+ * Whether the spec asks for data that existing volumes may not have. Otherwise it asks for the
+ * latest state of the store's own archive, and the volumes are at least as new.
+ */
+export function needsNewVolumes(cluster: KVCluster): boolean {
+  const restore = archiveRestoreOf(cluster);
+  if (restore === null) return false;
+  const { follow, timeline, toTime, toRevision, ifEmpty } = restore;
+  if (follow || (timeline ?? toTime ?? toRevision) !== undefined) return true;
+  const { backup = {} } = cluster.spec;
+  return ifEmpty === "Fail" && archiveIdentity(restore) !== archiveIdentity(backup);
+}

@@ -18,6 +18,10 @@ import { isBeingDeleted } from "../facts/store-views.ts";
 import type { RestoreState } from "../recovery/restore-state.ts";
 import { startErrors } from "../secrets/secrets.ts";
 import { conditionOf } from "../status/condition.ts";
+import { whyShardVolumesBlock, whyVolumesBlock } from "./old-volumes.ts";
+
+/** Errors of the tool that no retry overcomes until a person has acted. */
+const LASTING_ERROR = /^(TIMELINE_\w+|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
 
 /** The recorded plan. Returns null if the spec asks for another one. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
@@ -53,13 +57,8 @@ export function restoreStatusOf(
 export function archiveStateOf(observed: Observed, restore: ArchiveRestore): RestoreState | null {
   const { cluster, claims, statefulSet, nodes } = observed;
   const retained = claims.filter((one) => !one.isForRestore && !isBeingDeleted(one));
-  const isStandby = restore.follow && restore.promote === undefined;
-  if (isStandby && statefulSet === null && retained.length > 0) {
-    const why =
-      "this standby would become a second primary on the volumes of an earlier store: delete " +
-      `the claims ${retained.map(({ name }) => name).join(", ")}, or use another name`;
-    return { type: "blocked", why };
-  }
+  const obstacle = whyVolumesBlock(observed, restore);
+  if (obstacle !== null) return { type: "blocked", why: obstacle };
   if (mayStartBlank(cluster) || inheritedStatus(observed) !== null) return null;
   if (statefulSet !== null || retained.length > 0) {
     // Existing volumes win. If they turn out to be blank, the archive has to be empty too.
@@ -93,6 +92,8 @@ function parentStateOf(observed: Observed, restore: ArchiveRestore): RestoreStat
   if (shards > 1 && !hasSharding(cluster)) {
     return { type: "blocked", why: `the archive has ${shards} shards: set spec.sharding` };
   }
+  const obstacle = whyShardVolumesBlock(observed);
+  if (obstacle !== null) return { type: "blocked", why: obstacle };
   return mode === "Follow" ? following(observed) : restoring(observed, restore, plan);
 }
 
@@ -154,7 +155,8 @@ function describePod(
       outcome.type === "failed"
         ? "fix the cause, then delete the pod to retry"
         : "it retries by itself, or at once if you delete it";
-    return { type: "failed", why: `pod ${name}: ${outcome.why}; ${remedy}` };
+    const type = LASTING_ERROR.test(outcome.why) ? "blocked" : "failed";
+    return { type, why: `pod ${name}: ${outcome.why}; ${remedy}` };
   }
   const problem = outcome?.type === "running" && outcome.problem ? `: ${outcome.problem}` : "";
   return { type: "running", why: `pod ${name} ${task}${problem}` };

@@ -2,22 +2,43 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterWith } from "../../../../testing/model/desired.ts";
 import { CLUSTER_ID, observe } from "../../../../testing/model/scene.ts";
-import { restoreStateOf } from "../recovery/restore-backup.ts";
-import type { RestoreState } from "../recovery/restore-state.ts";
+import type { Observed } from "../../observed.ts";
+import { factsOf } from "../facts/facts.ts";
 
-function withRetainedVolumes(archive: Record<string, string | boolean>): RestoreState | null {
+const running = observe({});
+const stopped = { ...running, statefulSet: null, pods: [], nodes: [] };
+const saved = stopped.claims.map((one) => ({ ...one, savedStatus: { clusterId: CLUSTER_ID } }));
+const leftovers = [stopped, { ...stopped, claims: saved }, running];
+
+function recreate(archive: Record<string, string | number | boolean | object>, scene: Observed) {
   const spec = { backup: { s3: { url: "s3://b/p" } }, bootstrap: { restore: { archive } } };
-  const cluster = clusterWith(spec);
-  const scene = { ...observe({}), cluster, statefulSet: null, pods: [], nodes: [] };
-  const claims = scene.claims.map((one) => ({ ...one, savedStatus: { clusterId: CLUSTER_ID } }));
-  return restoreStateOf({ ...scene, claims }, null);
+  return factsOf({ ...scene, cluster: clusterWith(JSON.parse(JSON.stringify(spec))) });
 }
 
-test("a standby doesn't become a second primary on retained volumes", () => {
-  assert.equal(withRetainedVolumes({ follow: true })?.type, "blocked");
+test("a standby or a chosen point never takes over the volumes of an earlier store", () => {
+  for (const archive of [
+    { follow: true },
+    { follow: true, promote: "Planned" },
+    { follow: true, promote: "Forced" },
+    { toRevision: 5 },
+    { toTime: "2026-05-04T13:59:00Z" },
+    { timeline: "abc" },
+    { s3: { url: "s3://b/other" } },
+  ]) {
+    for (const scene of leftovers) {
+      const { restore, clusterId } = recreate(archive, scene);
+      assert.deepEqual([restore?.type, clusterId], ["blocked", null], JSON.stringify(archive));
+      assert.match(restore?.why ?? "", /kubectl -n \S+ delete .*pvc\/data-demo-0/);
+    }
+  }
 });
 
-test("a restored or promoted store that is created again starts with its volumes", () => {
-  assert.equal(withRetainedVolumes({}), null);
-  assert.equal(withRetainedVolumes({ follow: true, promote: "Planned" }), null);
+test("retained volumes replace a restore of the latest state of their own archive", () => {
+  for (const scene of leftovers) assert.equal(recreate({}, scene).restore, null);
+});
+
+test("a promoted standby finds its store although the restore's pod is gone", () => {
+  const claims = running.claims.map((one) => ({ ...one, isForRestore: one.ordinal === 0 }));
+  const facts = recreate({ follow: true, promote: "Planned" }, { ...running, claims });
+  assert.deepEqual([facts.restore, facts.clusterId], [null, CLUSTER_ID]);
 });

@@ -1,5 +1,6 @@
 /** Decides which responses to trust for the cluster ID, the leader and the members. */
 import type { ClusterStatus } from "@kvcluster/protocol";
+import { archiveRestoreOf, needsNewVolumes } from "../../desired/archive/location.ts";
 import type { NodeView, Observed, ObservedClaim } from "../../observed.ts";
 
 /** The cluster status that each participating node reported. */
@@ -28,8 +29,20 @@ export function isBeingDeleted({ isDeleting, hasDeletedOwner }: ObservedClaim): 
   return isDeleting || hasDeletedOwner === true;
 }
 
+/** Whether a KVCluster without an ID may take the store that is on its volumes as its own. */
+export function mayUseVolumes({ cluster, claims, statefulSet }: Observed): boolean {
+  if (!needsNewVolumes(cluster)) return true;
+  const { follow, promote } = archiveRestoreOf(cluster) ?? {};
+  if (follow && promote === undefined) return false;
+  // Its own restore has finished, but the ID was lost with the pod or with a shard's KVCluster.
+  const own = claims.find((one) => one.isForRestore && !isBeingDeleted(one));
+  return own !== undefined && (statefulSet !== null || own.savedStatus !== undefined);
+}
+
 /** Nodes whose claims stay. The ID of data that is being deleted must not be recorded. */
-function lastingOf({ nodes, pods, claims }: Observed): readonly NodeView[] {
+function lastingOf(observed: Observed): readonly NodeView[] {
+  if (!mayUseVolumes(observed)) return [];
+  const { nodes, pods, claims } = observed;
   const deleted = new Set(claims.filter(isBeingDeleted).map(({ ordinal }) => ordinal));
   const names = new Set(pods.filter(({ ordinal }) => deleted.has(ordinal)).map(({ name }) => name));
   return nodes.filter(({ pod }) => !names.has(pod));

@@ -145,7 +145,8 @@ const BLOCKED = ["RestoreFailed", "ReplacementBlocked", "RollFailing"] as const;
 function findBlocked({ pending }: StepsOutcome): readonly Problem[] {
   return pending.flatMap((result): readonly Problem[] => {
     if (result.type !== "blocked") return [];
-    const reason = BLOCKED.find((one) => one === result.event);
+    const event = result.event === "RestoreBlocked" ? "RestoreFailed" : result.event;
+    const reason = BLOCKED.find((one) => one === event);
     return reason === undefined ? [] : [{ reason, message: result.message }];
   });
 }

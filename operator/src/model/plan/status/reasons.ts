@@ -109,6 +109,7 @@ export const eventReasons = {
   Recovering: "Warning",
   Recovered: "Normal",
   RestoreFailed: "Warning",
+  RestoreBlocked: "Warning",
   Bootstrapping: "Normal",
   Bootstrapped: "Normal",
   ScalingUp: "Normal",

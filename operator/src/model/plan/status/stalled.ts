@@ -111,5 +111,6 @@ export function withFailedAction(
 
 /** Most steps are blocked by members that are down, and a machine takes minutes to reboot. */
 function patienceWith(event: EventReason): number {
-  return event === "RestoreFailed" ? stallsAfterMs.rejected : stallsAfterMs.slow;
+  const isRestore = event === "RestoreFailed" || event === "RestoreBlocked";
+  return isRestore ? stallsAfterMs.rejected : stallsAfterMs.slow;
 }

@@ -72,5 +72,6 @@ export const restore: Step = ({ restore: state }) => {
   const { type, why: message } = state;
   if (type === "running" || type === "waiting")
     return { type: "wait", reason: "Restoring", message };
-  return { type: "blocked", reason: "RestoreFailed", message, event: "RestoreFailed" };
+  const cause = type === "blocked" ? "RestoreBlocked" : "RestoreFailed";
+  return { type: "blocked", reason: "RestoreFailed", message, event: cause };
 };

@@ -102,7 +102,7 @@ test("volume claims of an earlier cluster are left alone, and the user decides",
   assert.match(message, /claims data-demo-0, data-demo-1 of an earlier cluster exist: delete them/);
   assert.deepEqual(
     statusEvents.filter(({ type }) => type === "Warning").map(({ reason, note }) => [reason, note]),
-    [["RestoreFailed", message]],
+    [["RestoreBlocked", message]],
   );
   const deleted = { 0: { isDeleting: true }, 1: { hasDeletedOwner: true } };
   assert.deepEqual(reasonsFor({ ...scene, claimChanges: deleted }).slice(1), [
