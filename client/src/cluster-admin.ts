@@ -405,13 +405,19 @@ export class ClusterAdmin {
   }
 
   /**
-   * Undoes `demoteCluster`: the store accepts writes again.
+   * Undoes `demoteCluster`. The store accepts writes again as soon as that is archived, so that no
+   * standby takes over without them. Until then, and after a standby was promoted, it fails with
+   * `DEMOTED`. `force` doesn't wait for the archive: stop all standbys first.
    *
    * @example
    * await client.admin.promoteCluster();
    */
-  async promoteCluster(options: CallOptions = {}): Promise<BackupStatus> {
-    return decodeBackupStatus(await this.#post("/v1/backup/promote", null, options));
+  async promoteCluster(
+    options: CallOptions & { readonly force?: boolean } = {},
+  ): Promise<BackupStatus> {
+    const { force = false, ...call } = options;
+    const path = `/v1/backup/promote${force ? "?force=true" : ""}`;
+    return decodeBackupStatus(await this.#post(path, null, call));
   }
 
   #post(path: string, body: object | null, options: ShardOptions): Promise<HttpResponse> {

@@ -6533,11 +6533,54 @@ paths:
                 type: object
                 required:
                   - timeline
+                  - parent
+                  - otherTimelines
                   - periods
                   - shards
                 properties:
                   timeline:
                     type: string
+                  parent:
+                    anyOf:
+                      - type: object
+                        required:
+                          - revision
+                          - timeMs
+                          - timeline
+                          - origin
+                        properties:
+                          revision:
+                            type: integer
+                            minimum: 0
+                          timeMs:
+                            type: integer
+                            minimum: 0
+                          timeline:
+                            type: string
+                          origin:
+                            enum:
+                              - blank
+                              - restore
+                              - promotion
+                              - snapshot
+                              - recovery
+                              - branch
+                      - type: "null"
+                  otherTimelines:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - timeline
+                        - name
+                        - namespace
+                      properties:
+                        timeline:
+                          type: string
+                        name:
+                          type: string
+                        namespace:
+                          type: string
                   periods:
                     type: array
                     items:
@@ -6580,6 +6623,7 @@ paths:
                         - isEnabled
                         - isListed
                         - demotedAt
+                        - demotion
                         - revision
                         - archivedRevision
                         - lagMs
@@ -6608,6 +6652,12 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                        demotion:
+                          enum:
+                            - none
+                            - demoted
+                            - canceling
+                            - replaced
                         revision:
                           type: integer
                           minimum: 0
@@ -6776,11 +6826,54 @@ paths:
                 type: object
                 required:
                   - timeline
+                  - parent
+                  - otherTimelines
                   - periods
                   - shards
                 properties:
                   timeline:
                     type: string
+                  parent:
+                    anyOf:
+                      - type: object
+                        required:
+                          - revision
+                          - timeMs
+                          - timeline
+                          - origin
+                        properties:
+                          revision:
+                            type: integer
+                            minimum: 0
+                          timeMs:
+                            type: integer
+                            minimum: 0
+                          timeline:
+                            type: string
+                          origin:
+                            enum:
+                              - blank
+                              - restore
+                              - promotion
+                              - snapshot
+                              - recovery
+                              - branch
+                      - type: "null"
+                  otherTimelines:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - timeline
+                        - name
+                        - namespace
+                      properties:
+                        timeline:
+                          type: string
+                        name:
+                          type: string
+                        namespace:
+                          type: string
                   periods:
                     type: array
                     items:
@@ -6823,6 +6916,7 @@ paths:
                         - isEnabled
                         - isListed
                         - demotedAt
+                        - demotion
                         - revision
                         - archivedRevision
                         - lagMs
@@ -6851,6 +6945,12 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                        demotion:
+                          enum:
+                            - none
+                            - demoted
+                            - canceling
+                            - replaced
                         revision:
                           type: integer
                           minimum: 0
@@ -7019,11 +7119,54 @@ paths:
                 type: object
                 required:
                   - timeline
+                  - parent
+                  - otherTimelines
                   - periods
                   - shards
                 properties:
                   timeline:
                     type: string
+                  parent:
+                    anyOf:
+                      - type: object
+                        required:
+                          - revision
+                          - timeMs
+                          - timeline
+                          - origin
+                        properties:
+                          revision:
+                            type: integer
+                            minimum: 0
+                          timeMs:
+                            type: integer
+                            minimum: 0
+                          timeline:
+                            type: string
+                          origin:
+                            enum:
+                              - blank
+                              - restore
+                              - promotion
+                              - snapshot
+                              - recovery
+                              - branch
+                      - type: "null"
+                  otherTimelines:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - timeline
+                        - name
+                        - namespace
+                      properties:
+                        timeline:
+                          type: string
+                        name:
+                          type: string
+                        namespace:
+                          type: string
                   periods:
                     type: array
                     items:
@@ -7066,6 +7209,7 @@ paths:
                         - isEnabled
                         - isListed
                         - demotedAt
+                        - demotion
                         - revision
                         - archivedRevision
                         - lagMs
@@ -7094,6 +7238,12 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                        demotion:
+                          enum:
+                            - none
+                            - demoted
+                            - canceling
+                            - replaced
                         revision:
                           type: integer
                           minimum: 0
@@ -7227,9 +7377,16 @@ paths:
   /v1/backup/promote:
     post:
       operationId: postV1BackupPromote
-      summary: Make a demoted store accept writes again
+      summary: Make a demoted store accept writes again, once that is archived
       description: Requires the verb `admin`.
       parameters:
+        - schema:
+            type: boolean
+          in: query
+          name: force
+          required: false
+          description: "Don't wait until the end of the demotion is archived. Stop all standbys first: a
+            planned promotion could otherwise succeed without the writes that follow."
         - schema:
             type: integer
             minimum: 1
@@ -7262,11 +7419,54 @@ paths:
                 type: object
                 required:
                   - timeline
+                  - parent
+                  - otherTimelines
                   - periods
                   - shards
                 properties:
                   timeline:
                     type: string
+                  parent:
+                    anyOf:
+                      - type: object
+                        required:
+                          - revision
+                          - timeMs
+                          - timeline
+                          - origin
+                        properties:
+                          revision:
+                            type: integer
+                            minimum: 0
+                          timeMs:
+                            type: integer
+                            minimum: 0
+                          timeline:
+                            type: string
+                          origin:
+                            enum:
+                              - blank
+                              - restore
+                              - promotion
+                              - snapshot
+                              - recovery
+                              - branch
+                      - type: "null"
+                  otherTimelines:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - timeline
+                        - name
+                        - namespace
+                      properties:
+                        timeline:
+                          type: string
+                        name:
+                          type: string
+                        namespace:
+                          type: string
                   periods:
                     type: array
                     items:
@@ -7309,6 +7509,7 @@ paths:
                         - isEnabled
                         - isListed
                         - demotedAt
+                        - demotion
                         - revision
                         - archivedRevision
                         - lagMs
@@ -7337,6 +7538,12 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                        demotion:
+                          enum:
+                            - none
+                            - demoted
+                            - canceling
+                            - replaced
                         revision:
                           type: integer
                           minimum: 0

@@ -5,7 +5,13 @@
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
-import { archiveUrlOf, checkArchive, recordArchive, recoveryKeyOf } from "./archiving.ts";
+import {
+  archiveUrlOf,
+  checkArchive,
+  recordArchive,
+  recoveryKeyOf,
+  storeNameOf,
+} from "./archiving.ts";
 import { runBackupTool } from "./backup-tool.ts";
 import type { ClusterDirectory } from "./cluster-directory.ts";
 import { poll } from "./formation.ts";
@@ -50,6 +56,10 @@ export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   else {
     print(`Restoring timeline ${plan.timeline} from ${url}`);
     await finish(source, plan, []);
+    if (plan.readOnlyReason !== undefined) {
+      print(`This cluster is read-only, because ${plan.readOnlyReason}.`);
+      print("If no other primary is running, `npx kv promote` makes it accept writes.");
+    }
   }
   return true;
 }
@@ -70,19 +80,22 @@ export function endStandby(directory: ClusterDirectory): void {
 /** @returns null if the archive is empty, and may be */
 async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePlan | null> {
   const { url, timeline, settings, directory } = source;
+  const { namespace, name } = storeNameOf(source);
   const words = [
     ...["plan", url, `--to=${settings.restoreTo ?? "latest"}`],
     `--key-ring=${directory.secrets.keyRing}`,
     `--optional-recovery-key=${recoveryKeyOf(source)}`,
     ...(timeline === null ? [] : [`--timeline=${timeline}`]),
-    ...(mayBeEmpty && timeline === null ? ["--allow-empty"] : []),
+    ...(mayBeEmpty && timeline === null ? ["--allow-empty", `--owner=${namespace}/${name}`] : []),
   ];
   const output = await runBackupTool(source, words).catch((cause: unknown) => {
     const message = messageOf(cause);
     const lines = [
       `the archive can't be restored: ${message}`,
       /^\w*KEY/.test(message) && "Set RECOVERY_KEY to the file with the archive's recovery key.",
-      /^\w*TIMELINE/.test(message) && "Choose a timeline with RESTORE_TIMELINE.",
+      /^TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(message) && "Choose a timeline with RESTORE_TIMELINE.",
+      /^TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(message) &&
+        "Set FOLLOW to the primary's archive for a standby, or RESTORE for an explicit restore.",
       mayBeEmpty && "A new cluster never starts blank over an archive. For that, use an empty one.",
     ];
     throw new LaunchError(lines.filter((line) => line !== false).join("\n"), { cause });
@@ -160,10 +173,10 @@ async function follow(source: Source, first: RestorePlan): Promise<void> {
   }
   for (const file of statusFiles) rmSync(file, { force: true });
   const plan: RestorePlan = JSON.parse(readFileSync(planFile, "utf8"));
-  const seconds = Math.ceil((plan.promotion?.lostMsMax ?? 0) / 1_000);
-  print(
-    `Promoted. ${seconds === 0 ? "No write was" : `At most ${seconds} s of writes were`} lost.`,
-  );
+  const seconds = Math.ceil((plan.promotion?.lostMsMax ?? Number.NaN) / 1_000);
+  if (seconds === 0) print("Promoted. No write was lost.");
+  if (seconds > 0)
+    print(`Promoted. At most ${seconds} s of writes were lost. Stop the old primary.`);
   await finish(source, plan, built);
 }
 

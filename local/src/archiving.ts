@@ -3,7 +3,10 @@
  * without ARCHIVE doesn't leave a gap.
  */
 import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import { basename, dirname } from "node:path";
 import type { KVStoreClient } from "@kvcluster/client";
+import type { StoreName } from "@kvcluster/protocol";
 import { runBackupTool } from "./backup-tool.ts";
 import { poll } from "./formation.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
@@ -64,8 +67,25 @@ async function findRecipient(parts: RecoveryParts): Promise<string> {
   return JSON.parse(output).recipient;
 }
 
+/** Names the store in its archive: by default after its data directory and its host. */
+export function storeNameOf({ env, directory }: RecoveryParts): StoreName {
+  const clean = (text: string): string =>
+    text
+      .replaceAll(/[^\w.-]/g, "_")
+      .slice(-63)
+      .replace(/^[_.-]+/, "");
+  const { path } = directory;
+  // Most data directories are called .data.
+  const name = basename(basename(path).startsWith(".") ? dirname(path) : path);
+  return {
+    name: env["KVCLUSTER_BACKUP_NAME"] ?? clean(name),
+    namespace: env["KVCLUSTER_BACKUP_NAMESPACE"] ?? clean(hostname()),
+  };
+}
+
 /** Adds the recorded archive to the nodes' environment. */
-export function withArchive({ env, directory }: RecoveryParts): NodeJS.ProcessEnv {
+export function withArchive(parts: RecoveryParts): NodeJS.ProcessEnv {
+  const { env, directory } = parts;
   const { KVCLUSTER_BACKUP_URL: _url, ...others } = env;
   const { archive } = directory.record;
   if (archive === null) return others;
@@ -75,6 +95,8 @@ export function withArchive({ env, directory }: RecoveryParts): NodeJS.ProcessEn
   ];
   return {
     ...others,
+    KVCLUSTER_BACKUP_NAME: storeNameOf(parts).name,
+    KVCLUSTER_BACKUP_NAMESPACE: storeNameOf(parts).namespace,
     KVCLUSTER_BACKUP_URL: archive.url,
     KVCLUSTER_BACKUP_RECOVERY_KEYS: JSON.stringify(recipients),
   };

@@ -15,6 +15,29 @@ export function describePoint({ revision, timeMs }: RestorePoint): string {
   return `revision ${revision} (${new Date(timeMs).toISOString()})`;
 }
 
+/** The store that writes a timeline: a KVCluster, or the data directory and host of `make run`. */
+export interface StoreName {
+  /** Empty if the nodes have no `backup.name`. */
+  readonly name: string;
+  readonly namespace: string;
+}
+
+/** A timeline without a new object for this long has no running cluster, not even an idle one. */
+export const TIMELINE_ACTIVE_MS = 180_000;
+
+/** A timeline as text for people: its ID, and its store if that is known. */
+export function describeTimeline({
+  id,
+  name,
+  namespace,
+}: StoreName & { readonly id: string }): string {
+  const store = [namespace, name].filter((one) => one !== "").join("/");
+  return `timeline ${id}${store === "" ? "" : ` (${store})`}`;
+}
+
+/** How a timeline began. `snapshot`: from a backup file. `branch`: from an outdated disk. */
+export type TimelineOrigin = "blank" | "restore" | "promotion" | "snapshot" | "recovery" | "branch";
+
 /** Every revision and every time from `from` to `to`, inclusive, can be restored. */
 export interface RestorablePeriod {
   readonly from: RestorePoint;
@@ -53,6 +76,11 @@ export interface ShardBackupStatus {
   readonly isListed: boolean;
   /** The revision at which it became read-only; null if it accepts writes. */
   readonly demotedAt: number | null;
+  /**
+   * Why it's read-only. `canceling`: it accepts writes as soon as the end of the demotion is
+   * archived. `replaced`: a standby has taken over.
+   */
+  readonly demotion: "none" | "demoted" | "canceling" | "replaced";
   readonly revision: number;
   readonly archivedRevision: number;
   /** Age of the oldest entry that isn't archived; 0 if there is none. */
@@ -78,8 +106,14 @@ export interface ShardBackupStatus {
 
 /** Response of all routes under `/v1/backup`. */
 export interface BackupStatus {
-  /** The store's cluster ID. Each restore begins a new timeline. */
+  /** The store's cluster ID, unless it has branched. Each restore begins a new timeline. */
   readonly timeline: string;
+  /** The timeline that it came from, their last common revision, and when it left it. */
+  readonly parent:
+    | (RestorePoint & { readonly timeline: string; readonly origin: TimelineOrigin })
+    | null;
+  /** Those that other running clusters write to the same archive; at most ten. */
+  readonly otherTimelines: readonly (StoreName & { readonly timeline: string })[];
   /** Of the whole store: the last ten, oldest first. */
   readonly periods: readonly RestorablePeriod[];
   /** By shard number. */
@@ -90,6 +124,7 @@ const count = Type.Integer({ minimum: 0 });
 const point = { revision: count, timeMs: count };
 const periods = Type.Array(Type.Object({ from: Type.Object(point), to: Type.Object(point) }));
 const text = Type.String();
+const origin = Type.Enum(["blank", "restore", "promotion", "snapshot", "recovery", "branch"]);
 const task = Type.Enum(["log", "full", "list", "delete"]);
 
 /** JSON schema of {@link ShardBackupStatus}. */
@@ -100,6 +135,7 @@ export const shardBackupStatusSchema: JsonSchema<ShardBackupStatus> = schemaOf<S
     isEnabled: Type.Boolean(),
     isListed: Type.Boolean(),
     demotedAt: Type.Union([count, Type.Null()]),
+    demotion: Type.Enum(["none", "demoted", "canceling", "replaced"]),
     revision: count,
     archivedRevision: count,
     lagMs: count,
@@ -121,7 +157,13 @@ export const shardBackupStatusSchema: JsonSchema<ShardBackupStatus> = schemaOf<S
 
 /** JSON schema of {@link BackupStatus}. */
 export const backupStatusSchema: JsonSchema<BackupStatus> = schemaOf<BackupStatus>()(
-  Type.Object({ timeline: text, periods, shards: Type.Array(shardBackupStatusSchema) }),
+  Type.Object({
+    timeline: text,
+    parent: Type.Union([Type.Object({ ...point, timeline: text, origin }), Type.Null()]),
+    otherTimelines: Type.Array(Type.Object({ timeline: text, name: text, namespace: text })),
+    periods,
+    shards: Type.Array(shardBackupStatusSchema),
+  }),
 );
 
 /** Where a restore stops: after a revision, before the first later entry, or at the end. */
@@ -137,13 +179,17 @@ export interface RestorePlan {
   readonly shards: number;
   /** The declared prefixes of a sharded store; null if they are too long to list here. */
   readonly prefixes: readonly string[] | null;
-  /** The new store's IDs and its first revision derive from it. */
+  /** The new store's IDs derive from it. */
   readonly plannedAtMs: number;
+  /** Of the new store. It's above every revision in the archive. */
+  readonly firstRevision: number;
+  /** Why the new store begins read-only. Absent if it accepts writes. */
+  readonly readOnlyReason?: string;
   /** The latest restorable point at that time. */
   readonly latest: RestorePoint;
   /** Only with `--promote`. */
   readonly promotion?: {
-    /** Writes of at most this period before `plannedAtMs` are lost. 0: the primary was demoted. */
+    /** Writes of at most this period before `plannedAtMs` are lost. 0: provably none. */
     readonly lostMsMax: number;
     /** Why the marker that demotes the old primary couldn't be written; empty if it was. */
     readonly fenceError: string;
@@ -151,11 +197,19 @@ export interface RestorePlan {
 }
 
 /** One item of the output of `list`. */
-export interface TimelineSummary {
+export interface TimelineSummary extends StoreName {
   readonly timeline: string;
-  /** The timeline that it was restored from, or null. */
+  readonly origin: TimelineOrigin;
+  /** The timeline that its data came from, and their last common revision; or null. */
   readonly parent: string | null;
+  readonly parentRevision: number | null;
   readonly beganAtMs: number;
+  /** When its cluster was last known to be running. */
+  readonly endMs: number;
+  /** It ends with a demotion, so the archive has all of its writes. */
+  readonly isDemoted: boolean;
+  /** A standby has taken over. */
+  readonly isReplaced: boolean;
   readonly periods: readonly RestorablePeriod[];
   readonly fullBackups: readonly (FullBackupSummary & { readonly shard: number })[];
   readonly lastTest: RestoreTestSummary | null;

@@ -32,6 +32,7 @@ export {
   type BackupStatus,
   backupStatusSchema,
   describePoint,
+  describeTimeline,
   type FullBackupSummary,
   type RestorablePeriod,
   type RestorePlan,
@@ -39,7 +40,10 @@ export {
   type RestoreTarget,
   type RestoreTestSummary,
   type ShardBackupStatus,
+  type StoreName,
   shardBackupStatusSchema,
+  TIMELINE_ACTIVE_MS,
+  type TimelineOrigin,
   type TimelineSummary,
 } from "./archive.ts";
 export { ARRIVAL_BEAT_MS, ArrivalClock, QUEUED_MS_MAX } from "./arrival-clock.ts";

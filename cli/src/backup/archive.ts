@@ -9,9 +9,19 @@ import type {
   RestoreTarget,
   TimelineSummary,
 } from "@kvcluster/protocol";
+import { describeTimeline, TIMELINE_ACTIVE_MS } from "@kvcluster/protocol";
 import { type Session, show } from "../session.ts";
 import { assertNamed, parseCount } from "../settings.ts";
-import { countOf, describeTest, formatDuration, formatTime, printPeriods } from "./display.ts";
+import {
+  countOf,
+  describeTest,
+  formatAge,
+  formatDuration,
+  formatTime,
+  originRow,
+  printPeriods,
+  sharedArchiveWarning,
+} from "./display.ts";
 import { archiveUrl, parsePoint, readerFlags, type SourceFlags } from "./source.ts";
 import { runTool } from "./tool.ts";
 
@@ -48,13 +58,29 @@ export async function list(session: Session, words: Words): Promise<void> {
       await printTimeline(session, timeline);
     }
   }
+  // Each has archived since the other began, and so recently that it may still be running.
+  const recent = result.timelines.filter(
+    ({ endMs, isDemoted }) => !isDemoted && Date.now() - endMs < TIMELINE_ACTIVE_MS,
+  );
+  for (const { timeline: id, ...one } of recent.slice(1)) {
+    if (recent.some(({ beganAtMs, endMs }) => beganAtMs < one.beganAtMs && endMs > one.beganAtMs))
+      await session.note(`warning: ${sharedArchiveWarning(describeTimeline({ ...one, id }))}`);
+  }
 }
 
 async function printTimeline(session: Session, summary: TimelineSummary): Promise<void> {
+  const { timeline, name, namespace, origin, parent, parentRevision, endMs } = summary;
+  const ending = summary.isDemoted ? ", demoted" : "";
   await session.printFields([
-    ["timeline", summary.timeline],
-    ["began", formatTime(summary.beganAtMs)],
-    ...(summary.parent === null ? [] : [["restored from", summary.parent]]),
+    ["timeline", timeline],
+    ["name", name || "-"],
+    ["namespace", namespace || "-"],
+    ["began", formatTime(summary.beganAtMs) + (parent === null ? ", blank" : "")],
+    ...(parent === null
+      ? []
+      : [originRow({ origin, timeline: parent, revision: parentRevision ?? 0 })]),
+    ["last archived", `${formatTime(endMs)} (${formatAge(endMs)})${ending}`],
+    ...(summary.isReplaced ? [["replaced", "a standby has taken over"]] : []),
     ["restore test", describeTest(summary.lastTest)],
   ]);
   await session.printLine("");
@@ -138,7 +164,9 @@ export async function restore(session: Session, words: Words, flags: RestoreFlag
   if (flags.dryRun === true) {
     const plan = await runTool<RestorePlan>(session, ["plan", url], reader);
     const what = `${countOf(plan.shards, "shard")} of timeline ${plan.timeline}`;
-    return await session.print(plan, `would restore ${what} to ${describeTarget(plan.target)}`);
+    const mode = plan.readOnlyReason ? `, read-only, because ${plan.readOnlyReason}` : "";
+    const text = `would restore ${what} to ${describeTarget(plan.target)}${mode}`;
+    return await session.print(plan, text);
   }
   type Result =
     | { isUnused: true }

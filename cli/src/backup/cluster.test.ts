@@ -6,7 +6,14 @@ import { kv } from "../../testing/cli.ts";
 
 const healthy: ShardBackupStatus = {
   ...{ shard: 0, clusterId: "c", isEnabled: true, isListed: true, isRestorable: true },
-  ...{ demotedAt: null, revision: 9, archivedRevision: 9, lagMs: 0, logShare: 0 },
+  ...{
+    demotedAt: null,
+    demotion: "none" as const,
+    revision: 9,
+    archivedRevision: 9,
+    lagMs: 0,
+    logShare: 0,
+  },
   ...{ periods: [], fullBackups: [], nextFullMs: null, runningFull: null, lastTest: null },
   ...{ keysNeeded: [], hasKeyRecovery: true, problems: [] },
 };

@@ -2,7 +2,7 @@
 import type { BackupStatus, ClusterAdmin, ShardBackupStatus } from "@kvcluster/client";
 import { formatBytes } from "@kvcluster/client/health";
 import { KVClientError, pause } from "@kvcluster/client/internal";
-import type { BackupProgress } from "@kvcluster/protocol";
+import { type BackupProgress, describeTimeline } from "@kvcluster/protocol";
 import { escapeControls } from "../output/yaml.ts";
 import type { Session } from "../session.ts";
 import {
@@ -10,8 +10,10 @@ import {
   formatAge,
   formatDuration,
   formatTime,
+  originRow,
   printPeriods,
   StageProgress,
+  sharedArchiveWarning,
   waitingFor,
 } from "./display.ts";
 import { withSignal } from "./tool.ts";
@@ -26,10 +28,12 @@ const DISABLED = "continuous backups are off: see docs/operations/archive.md";
 export async function status(session: Session): Promise<void> {
   const found = await session.withClient(({ admin }) => admin.backupStatus());
   if (session.wantsDocuments) return await session.printDocument(found);
-  const { timeline, shards, periods } = found;
+  const { timeline, parent, otherTimelines, shards, periods } = found;
   const warnings = shards.flatMap((shard) =>
     warningsOf(shard).map((text) => (shards.length > 1 ? `shard ${shard.shard}: ${text}` : text)),
   );
+  for (const other of otherTimelines)
+    warnings.push(sharedArchiveWarning(describeTimeline({ ...other, id: other.timeline })));
   if (!shards.some(({ isEnabled }) => isEnabled))
     return await session.printLine([DISABLED, ...warnings].join("\n"));
   const head = ["SHARD", "STATE", "REVISION", "ARCHIVED", "LAG", "LOG USED", "FULL BACKUP"];
@@ -42,6 +46,7 @@ export async function status(session: Session): Promise<void> {
   await session.printLine("");
   await session.printFields([
     ["timeline", timeline],
+    ...(parent === null ? [] : [originRow(parent)]),
     ["next full backup", Number.isFinite(nextMs) ? formatTime(nextMs) : "-"],
     ["restore test", shards[0]?.isListed ? describeTest(shards[0].lastTest) : "-"],
     ["keys needed", [...new Set(shards.flatMap(({ keysNeeded }) => keysNeeded))].join(", ") || "-"],
@@ -80,6 +85,7 @@ const taskNames = {
 function warningsOf({
   problems,
   demotedAt,
+  demotion,
   isEnabled,
   hasKeyRecovery,
 }: ShardBackupStatus): readonly string[] {
@@ -88,6 +94,8 @@ function warningsOf({
       escapeControls(`${taskNames[task]} fails with ${code}: ${message}`),
     ),
     demotedAt !== null && `read-only since its demotion at revision ${demotedAt}`,
+    demotion === "canceling" && "it accepts writes once the end of the demotion is archived",
+    demotion === "replaced" && "a standby has taken over: send clients there",
     isEnabled && !hasKeyRecovery && "no recovery key: a restore needs a copy of the key ring",
   ].filter((text) => text !== false);
 }
@@ -198,6 +206,27 @@ export async function demote(
     ? "and all its writes are archived"
     : "but it has no archive for a standby to follow";
   await session.print(result, `the store is read-only, ${archived}`);
+}
+
+/** Waits for a slow archive, but not for one that fails. */
+export function endDemotion(session: Session, force: boolean): Promise<BackupStatus> {
+  const isPending = ({ demotion }: ShardBackupStatus): boolean => demotion === "canceling";
+  return startAndWait(session, {
+    start: (admin) =>
+      admin.promoteCluster({ force }).catch(async (error: unknown) => {
+        if (!(error instanceof KVClientError && error.code === "DEMOTED")) throw error;
+        const found = await admin.backupStatus();
+        const isSlow = found.shards.every((one) => one.demotion === "none" || isPending(one));
+        if (isSlow && uploadProblemOf(found) === null) return found;
+        throw error;
+      }),
+    progressOf: ({ shards }) => {
+      const demoted = shards.filter(({ demotion }) => demotion !== "none");
+      if (!demoted.every(isPending)) throw new Error("the store was demoted again meanwhile");
+      return demoted.length === 0 ? null : waitingFor("the end of the demotion to be archived");
+    },
+    otherwise: "The store stays read-only until the end of its demotion is archived",
+  });
 }
 
 /** The demotion's entry has no revision of its own, so only the lag shows that it's archived. */

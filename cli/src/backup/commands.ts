@@ -86,7 +86,8 @@ export function addBackupCommands(program: Command, streams: CliStreams): void {
   program
     .command("promote")
     .description("promote the standby in KV_DATA, or make a demoted store writable again")
-    .option("--force", "promote the standby without a demotion; the last writes may be lost")
+    .option("--force", "don't wait for the archive; the last writes may be lost")
+    .option("--timeline <id>", "the timeline that the standby takes over, if there is a choice")
     .option("--yes", "don't ask for confirmation")
     .action(run(streams, () => import("./promote.ts"), "promote"));
 }

@@ -1,6 +1,11 @@
 /** Formats times, periods and progress for `kv backup`. */
 import { formatBytes } from "@kvcluster/client/health";
-import type { BackupProgress, RestorablePeriod, RestoreTestSummary } from "@kvcluster/protocol";
+import type {
+  BackupProgress,
+  RestorablePeriod,
+  RestoreTestSummary,
+  TimelineOrigin,
+} from "@kvcluster/protocol";
 import { drawProgress, drawsProgress, withBar } from "../output/progress.ts";
 import { cut } from "../output/table.ts";
 import type { Session } from "../session.ts";
@@ -35,6 +40,30 @@ export function describeTest(test: RestoreTestSummary | null): string {
   return test.error === ""
     ? `passed ${age}, in ${formatDuration(test.durationMs)}`
     : `FAILED ${age}: ${test.error}`;
+}
+
+const ORIGINS: Readonly<Record<TimelineOrigin, string>> = {
+  blank: "continued from",
+  restore: "restored from",
+  promotion: "promoted from",
+  snapshot: "restored from a file of",
+  recovery: "recovered from",
+  branch: "branched from",
+};
+
+/** A timeline's parent and their last common revision, as a name and a value. */
+export function originRow(parent: {
+  readonly origin: TimelineOrigin;
+  readonly timeline: string;
+  readonly revision: number;
+}): readonly string[] {
+  const why = parent.origin === "branch" ? ", because a disk was rolled back or cloned" : "";
+  return [ORIGINS[parent.origin], `${parent.timeline} at revision ${parent.revision}${why}`];
+}
+
+export function sharedArchiveWarning(other: string): string {
+  const advice = "give each store its own prefix, or a restore has to name its timeline";
+  return `another running cluster writes to this archive, as ${other}: ${advice}`;
 }
 
 export function printPeriods(

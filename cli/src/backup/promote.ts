@@ -2,6 +2,7 @@
  * `kv promote`. A standby has no nodes to ask, so this hands a restore plan to `make run` through
  * its data directory (local/src/archive-restore.ts). Any other cluster is asked through the API.
  */
+import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pause } from "@kvcluster/client/internal";
@@ -9,6 +10,7 @@ import type { RestorePlan } from "@kvcluster/protocol";
 import { UsageError } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
 import { dataDir } from "../settings.ts";
+import { endDemotion } from "./cluster.ts";
 import { formatDuration, formatTime, StageProgress, waitingFor } from "./display.ts";
 import { localKeys, localRecord } from "./source.ts";
 import { runTool, withSignal } from "./tool.ts";
@@ -17,6 +19,7 @@ const POLL_MS = 100;
 
 interface PromoteFlags {
   readonly force?: boolean;
+  readonly timeline?: string;
   readonly yes?: boolean;
 }
 
@@ -36,7 +39,8 @@ export async function promote(
       await session.confirm("Promote the standby, and lose the writes that aren't archived?");
     const plan = await runTool(session, ["plan", standby.url], {
       ...localKeys(session),
-      timeline: standby.timeline || undefined,
+      timeline: flags.timeline ?? (standby.timeline || undefined),
+      standby: standbyId(directory),
       promote: flags.force === true ? "forced" : "planned",
     });
     writeFileSync(`${file}.partial`, JSON.stringify(plan), { mode: 0o600, flush: true });
@@ -55,6 +59,13 @@ export async function promote(
   await session.print(plan, describePromotion(plan));
 }
 
+/** It's kept, so that a repeated promotion doesn't take its own fence for another standby's. */
+function standbyId(directory: string): string {
+  const file = join(directory, "standby-id");
+  if (!existsSync(file)) writeFileSync(file, randomUUID(), { mode: 0o600, flush: true });
+  return readFileSync(file, "utf8");
+}
+
 function assertRunning(directory: string): void {
   try {
     process.kill(Number(/\d+/.exec(readFileSync(join(directory, "LOCK.owner"), "utf8"))?.[0]), 0);
@@ -65,7 +76,8 @@ function assertRunning(directory: string): void {
 
 function describePromotion({ latest, promotion }: RestorePlan): string {
   const done = `promoted the standby at revision ${latest.revision}`;
-  if (!promotion?.lostMsMax) return `${done}. No write was lost`;
+  if (promotion === undefined) return done;
+  if (promotion.lostMsMax === 0) return `${done}. No write was lost`;
   const { lostMsMax, fenceError } = promotion;
   const fence =
     fenceError === ""
@@ -78,12 +90,20 @@ function describePromotion({ latest, promotion }: RestorePlan): string {
 }
 
 export async function undoDemotion(session: Session, flags: PromoteFlags): Promise<void> {
-  if (flags.force === true)
-    throw new UsageError("--force is for a standby: set KV_DATA to its data directory");
-  if (flags.yes !== true) {
-    const warning = "If a standby has taken over, the two will diverge.";
-    await session.confirm(`Accept writes to ${session.clusterName} again? ${warning}`);
+  const { force = false } = flags;
+  const question = `Accept writes to ${session.clusterName} again?`;
+  if (force && !(await isDemoted(session)))
+    throw new UsageError("this store isn't demoted. For a standby, name it or set KV_DATA");
+  if (flags.yes !== true && !force) await session.confirm(question);
+  if (flags.yes !== true && force) {
+    const warning = "Stop all standbys first: until this is archived, they can't know about it.";
+    await session.requireConfirmation(`${warning} ${question}`);
   }
-  const status = await session.withClient(({ admin }) => admin.promoteCluster());
+  const status = await endDemotion(session, force);
   await session.print(status, "the store accepts writes");
+}
+
+async function isDemoted(session: Session): Promise<boolean> {
+  const { shards } = await session.withClient(({ admin }) => admin.backupStatus());
+  return shards.some(({ demotion }) => demotion !== "none");
 }

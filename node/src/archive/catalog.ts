@@ -2,6 +2,7 @@
  * Lists what an archive has of one shard. The bucket is the only catalog. Memory grows with the
  * number of hours and gaps, not with the number of segments.
  */
+import type { RestorePoint } from "@kvcluster/protocol";
 import {
   type FullBackup,
   fullName,
@@ -15,6 +16,7 @@ import {
   type StateSample,
   sampleName,
   segmentName,
+  termOfWriter,
 } from "./names.ts";
 import { mergeRanges } from "./periods.ts";
 import type { ObjectStore } from "./ports.ts";
@@ -70,6 +72,51 @@ export function idsMarked(markers: readonly Marker[], type: "damaged" | "expired
   return new Set(markers.flatMap((one) => (one.type === type ? [one.id] : [])));
 }
 
+/**
+ * Whether a segment is from a copy of the cluster that lost the timeline to a later writer. A copy
+ * notices its rival only after an upload, so it can leave one such segment.
+ */
+export function isForeign(markers: readonly Marker[], { writer, last }: Segment): boolean {
+  return markers.some(
+    ({ type, id, index }) =>
+      type === "confirmed" && last > index && termOfWriter(writer) < termOfWriter(id),
+  );
+}
+
+export function listMarkers(store: ObjectStore, directory: string): Promise<readonly Marker[]> {
+  return listNames(store, `${directory}/markers`, markerName);
+}
+
+/** The segments in one hour's directory, without foreign ones. */
+export async function listHour(
+  store: ObjectStore,
+  path: string,
+  markers: readonly Marker[],
+): Promise<readonly (Segment & { readonly objectBytes: number })[]> {
+  const confirmed = markers.filter(({ type }) => type === "confirmed");
+  return (await listNames(store, path, segmentName)).filter((one) => !isForeign(confirmed, one));
+}
+
+/**
+ * Finds the segment with the highest index in a few requests, however large the archive is.
+ * @param known a point that was archived. A wrong clock may hide its hour among the others.
+ */
+export async function findLastSegment(
+  store: ObjectStore,
+  { directory, markers }: Pick<Catalog, "directory" | "markers">,
+  known?: RestorePoint,
+): Promise<Segment | undefined> {
+  const hours = (await store.list(`${directory}/log`)).directories.toSorted();
+  const near = known ? hours.filter((one) => one >= hourOf(known)).slice(0, OPEN_DIRECTORIES) : [];
+  let last: Segment | undefined;
+  for (const [age, hour] of hours.toReversed().entries()) {
+    if (last !== undefined && age >= OPEN_DIRECTORIES && !near.includes(hour)) continue;
+    for (const segment of await listHour(store, `${directory}/log/${hour}`, markers))
+      if (segment.last >= (last?.last ?? 0)) last = segment;
+  }
+  return last;
+}
+
 /** The highest index in any object, usable or not. */
 export function lastIndexOf({ logDirectories, manifests }: Catalog): number {
   return logDirectories.reduce(
@@ -112,14 +159,10 @@ export class CatalogReader {
     this.#closed.delete(hourOf(range));
   }
 
-  markers(): Promise<readonly Marker[]> {
-    return listNames(this.#store, `${this.#directory}/markers`, markerName);
-  }
-
   /** Lists in the reverse order of the writes, so it never sees an object without its basis. */
   async read(): Promise<Catalog> {
     const [store, directory] = [this.#store, this.#directory];
-    const markers = await this.markers();
+    const markers = await listMarkers(store, directory);
     const [damaged, expired] = [idsMarked(markers, "damaged"), idsMarked(markers, "expired")];
     const manifests = await listNames(store, `${directory}/full`, fullName);
     const fulls = await this.#complete(
@@ -130,10 +173,12 @@ export class CatalogReader {
         ? [{ after: one.index, before: fulls.find(({ index }) => index > one.index)?.index ?? 0 }]
         : [],
     );
-    const hidden = JSON.stringify([...damaged, spans]);
+    const writer = markers.findLast(({ type }) => type === "confirmed")?.id;
+    const hidden = JSON.stringify([...damaged, spans, writer]);
     if (hidden !== this.#hidden) this.#forgetLog();
     this.#hidden = hidden;
     const logDirectories = await this.#readLog(
+      markers,
       ({ id, first, last }) =>
         !damaged.has(id) && !spans.some(({ after, before }) => first > after && last < before),
     );
@@ -153,7 +198,10 @@ export class CatalogReader {
     return manifests.filter(({ id }) => ids.has(id));
   }
 
-  async #readLog(isUsable: (segment: Segment) => boolean): Promise<readonly LogDirectory[]> {
+  async #readLog(
+    markers: readonly Marker[],
+    isUsable: (segment: Segment) => boolean,
+  ): Promise<readonly LogDirectory[]> {
     // A leader with a wrong clock may add to any directory, so each read checks one of the others.
     this.#reads += 1;
     this.#closed.delete([...this.#closed.keys()][this.#reads % this.#closed.size] ?? "");
@@ -163,8 +211,7 @@ export class CatalogReader {
       const path = `${this.#directory}/log/${name}`;
       const known = this.#closed.get(name);
       if (known !== undefined) found.set(name, known);
-      else
-        found.set(name, summarize(path, await listNames(this.#store, path, segmentName), isUsable));
+      else found.set(name, summarize(path, await listHour(this.#store, path, markers), isUsable));
     }
     const all = [...found.values()].filter((one) => one !== null);
     // By index, not by name: a wrong clock may have made a directory far in the future.

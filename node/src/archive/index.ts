@@ -4,10 +4,12 @@
  */
 
 export { type Catalog, idsMarked, walk } from "./catalog.ts";
+export { type Branch, decide, type History, isReplaced } from "./history.ts";
 export {
   directoryOf,
   type FullBackup,
   fullPath,
+  inheritedIdOf,
   type Marker,
   markerPath,
   segmentPath,
@@ -26,15 +28,9 @@ export {
 } from "./ports.ts";
 export { type LogPiece, listSegments, readFull, readLog } from "./read/downloads.ts";
 export { checkLayout, type RestoredShard, readLayout } from "./read/layout.ts";
-export {
-  endMsOf,
-  endsInGap,
-  isDemoted,
-  pinTarget,
-  type StoreCatalog,
-  summarize,
-  Timelines,
-} from "./read/timelines.ts";
+export { openLastSegment, type Promotion, promote } from "./read/promotion.ts";
+export { listTimelines, summarize, Timelines } from "./read/timelines.ts";
+export { endMsOf, endsInGap, isDemoted, pinTarget, type StoreCatalog } from "./store-catalog.ts";
 export {
   Archiver,
   BACKUP_ACTIONS,
@@ -43,3 +39,4 @@ export {
   type ShardReport,
 } from "./write/archiver.ts";
 export type { ArchiverOptions, Destination } from "./write/setup.ts";
+export type { WriteHold } from "./write/write-hold.ts";

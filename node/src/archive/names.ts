@@ -1,17 +1,18 @@
 /**
  * The layout of an archive. Names carry everything that is needed to plan a restore or a retention
- * pass, so neither reads an object or needs a key. Each shard is a cluster, with a directory of its
- * own. Random IDs keep different contents from ever sharing a name.
+ * pass, so neither reads an object or needs a key. Each shard has a directory for its part of a
+ * timeline. Random IDs keep different contents from ever sharing a name.
  *
- *   timelines/CLUSTER-BEGAN-PARENT
- *   CLUSTER/log/HOUR/FIRST-LAST-REVISION-TIME-DEMOTED-ID     a segment of the Raft log
- *   CLUSTER/parts/ID/N                                       a part of a full backup
- *   CLUSTER/full/INDEX-REVISION-TIME-PARTS-BYTES-ID          its manifest, written last
- *   CLUSTER/states/INDEX-SINCE-REVISION-TIME-SHARDS          the shard's map and ranges
- *   CLUSTER/keys/KEY…                                        an encrypted encryption key
- *   CLUSTER/markers/TYPE-TIME-…                              see `Marker`
+ *   timelines/ID-BEGAN-PARENT-ORIGIN-…-NAMESPACE-NAME
+ *   SHARD/log/HOUR/FIRST-LAST-TERM-REVISION-TIME-DEMOTED-WRITER-ID   a segment of the Raft log
+ *   SHARD/parts/ID/N                                       a part of a full backup
+ *   SHARD/full/INDEX-REVISION-TIME-PARTS-BYTES-ID          its manifest, written last
+ *   SHARD/states/INDEX-SINCE-REVISION-TIME-SHARDS          the shard's map and ranges
+ *   SHARD/keys/KEY…                                        an encrypted encryption key
+ *   SHARD/markers/TYPE-TIME-…                              see `Marker`
  */
-import type { RestorePoint, RestoreTestSummary } from "@kvcluster/protocol";
+import type { RestorePoint, RestoreTestSummary, StoreName } from "@kvcluster/protocol";
+import { TIMELINE_ORIGINS, type Timeline } from "../kv/index.ts";
 
 export const TIMELINES = "timelines";
 const HOUR_MS = 3_600_000;
@@ -19,24 +20,21 @@ const NUMBER_DIGITS = 16;
 /** Stands for an empty field. */
 const NONE = "_";
 
-/** One life of a store, from its bootstrap or restore on. */
-export interface Timeline {
-  /** Of shard 0. */
-  readonly clusterId: string;
-  readonly beganAtMs: number;
-  /** The timeline that it was restored from; empty if it began blank. */
-  readonly parent: string;
-}
+export interface NamedTimeline extends Timeline, StoreName {}
 
 /** Consecutive log entries. Every change up to its point is in them or before them. */
 export interface LogRange extends RestorePoint {
   readonly first: number;
   readonly last: number;
+  /** Of the last entry. */
+  readonly term: number;
   /** The revision at which the shard became read-only, if it's known to be after `last`; or 0. */
   readonly demotedAt: number;
 }
 
 export interface Segment extends LogRange {
+  /** The ID that the leader has claimed the timeline with. It begins with the leader's term. */
+  readonly writer: string;
   readonly id: string;
 }
 
@@ -57,14 +55,28 @@ export interface StateSample extends RestorePoint {
   readonly shards: readonly string[];
 }
 
-/** A fact that the name states. Only `promoted` has contents, which authenticate it. */
-export type Marker = { readonly timeMs: number } & (
-  | ({ readonly type: "tested" } & Subject & RestoreTestSummary)
-  | ({ readonly type: "damaged" | "expired" } & Subject)
-  | { readonly type: "promoted" }
-);
+/**
+ * A fact that the name states. Only `promoted` has contents, which authenticate it.
+ *
+ * - `claimed`: the writer `id` wants to upload. The previous writer's term ended at `index`.
+ * - `confirmed`: the writer found no rival after its claim, and uploads.
+ * - `promoted`: the standby `id` takes over, so the primary must stay read-only.
+ * - `withdrawn`: cancels the `promoted` marker with the same ID and time.
+ */
+export type Marker = { readonly timeMs: number } & Subject &
+  (({ readonly type: "tested" } & RestoreTestSummary) | { readonly type: PlainMarkerType });
 
-/** A full backup or a segment, and the last entry that the marker is about. */
+type PlainMarkerType = (typeof PLAIN_MARKER_TYPES)[number];
+const PLAIN_MARKER_TYPES = [
+  "damaged",
+  "expired",
+  "claimed",
+  "confirmed",
+  "promoted",
+  "withdrawn",
+] as const;
+
+/** A full backup, a segment, a writer or a standby, and the entry that a marker is about. */
 export interface Subject {
   readonly id: string;
   readonly index: number;
@@ -73,13 +85,36 @@ export interface Subject {
 /** The ID in an `expired` marker for the segments between its index and the next full backup. */
 export const LOG_ID = "log";
 
-/** Short enough for one file name to list all shards. */
-export function directoryOf(clusterId: string): string {
-  return clusterId.slice(-8);
+/** Short enough for one file name to list all shards. @param id of a timeline or of a shard's part */
+export function directoryOf(id: string): string {
+  return id.slice(-8);
 }
 
+/**
+ * The ID of a shard's part of a timeline, if the shard has also archived to the parent timeline.
+ * Any other shard uses its cluster ID, so that it can archive before it joins the store.
+ */
+export function inheritedIdOf(timeline: string, clusterId: string): string {
+  const [one = 0, other = 0] = [timeline, clusterId].map((id) =>
+    Number.parseInt(directoryOf(id), 16),
+  );
+  const mixed = ((Math.imul(one, 0x9e3779b1) + other) >>> 0).toString(16).padStart(8, "0");
+  return clusterId.slice(0, -8) + mixed;
+}
+
+/** 32 hexadecimal digits, like a cluster ID. */
+export function createTimelineId(random: () => number): string {
+  return Array.from({ length: 32 }, () => Math.floor(random() * 16).toString(16)).join("");
+}
+
+/** @param timeMs or, for a writer, its term */
 export function createId(timeMs: number, random: () => number): string {
   return `${Math.floor(timeMs)}.${Math.floor(random() * 2 ** 48).toString(36)}`;
+}
+
+/** NaN for a name that isn't a writer's ID. */
+export function termOfWriter(id: string): number {
+  return timeOfId(id);
 }
 
 /** NaN for a name that isn't an ID. */
@@ -108,6 +143,11 @@ class Fields {
     return Number(this.text());
   }
 
+  oneOf<T extends string>(values: readonly T[], otherwise: T): T {
+    const field = this.text();
+    return values.find((one) => one === field) ?? otherwise;
+  }
+
   point(): RestorePoint {
     return { revision: this.number(), timeMs: this.number() };
   }
@@ -129,18 +169,44 @@ function format<T>(write: (value: T) => string, parse: (fields: Fields) => T): N
   };
 }
 
-export const timelineName: NameFormat<Timeline> = format<Timeline>(
-  (one) => join(one.clusterId, one.beganAtMs, one.parent),
-  (from) => ({ clusterId: from.text(), beganAtMs: from.number(), parent: from.text() }),
+/** At most 254 characters. A dash separates fields, so a store's name has a tilde in its place. */
+export const timelineName: NameFormat<NamedTimeline> = format<NamedTimeline>(
+  (one) =>
+    join(
+      ...[one.id, one.beganAtMs, one.parent, one.origin, one.parentRevision, one.firstRevision],
+      ...[one.namespace, one.name].map((text) => text.replaceAll("-", "~")),
+    ),
+  (from) => ({
+    id: from.text(),
+    beganAtMs: from.number(),
+    parent: from.text(),
+    origin: from.oneOf(TIMELINE_ORIGINS, "blank"),
+    parentRevision: from.number(),
+    firstRevision: from.number(),
+    namespace: from.text().replaceAll("~", "-"),
+    name: from.text().replaceAll("~", "-"),
+  }),
 );
 
 export const segmentName: NameFormat<Segment> = format<Segment>(
-  (one) => join(one.first, one.last, one.revision, one.timeMs, one.demotedAt, one.id),
+  (one) =>
+    join(
+      one.first,
+      one.last,
+      one.term,
+      one.revision,
+      one.timeMs,
+      one.demotedAt,
+      one.writer,
+      one.id,
+    ),
   (from) => ({
     first: from.number(),
     last: from.number(),
+    term: from.number(),
     ...from.point(),
     demotedAt: from.number(),
+    writer: from.text(),
     id: from.text(),
   }),
 );
@@ -169,22 +235,20 @@ export const sampleName: NameFormat<StateSample> = format<StateSample>(
 
 export const markerName: NameFormat<Marker> = format<Marker>(
   (one) => {
-    if (one.type === "promoted") return join(one.type, one.timeMs);
     const outcome = one.type === "tested" ? [one.durationMs, one.error] : [];
     return join(one.type, one.timeMs, one.id, one.index, ...outcome);
   },
   (from) => {
-    const type = from.text();
+    const type = from.oneOf<Marker["type"]>(PLAIN_MARKER_TYPES, "tested");
     const common = { timeMs: from.number(), id: from.text(), index: from.number() };
     if (type === "tested")
       return { type, ...common, durationMs: from.number(), error: from.text() };
-    if (type === "damaged" || type === "expired") return { type, ...common };
-    return { type: "promoted", timeMs: common.timeMs };
+    return { type, ...common };
   },
 );
 
 /** Segments are grouped by hour, so that a reader never has to list all of them at once. */
-export function hourOf({ timeMs }: LogRange): string {
+export function hourOf({ timeMs }: RestorePoint): string {
   return join(timeMs - (timeMs % HOUR_MS));
 }
 

@@ -36,8 +36,16 @@ export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
   for (const range of ranges.toSorted((one, other) => one.first - other.first)) {
     const previous = range.first <= (merged.at(-1)?.last ?? -2) + 1 ? merged.pop() : undefined;
     const { first, revision } = previous ?? range;
-    const { last, timeMs, demotedAt } = previous && previous.last > range.last ? previous : range;
-    merged.push({ first, last, timeMs, demotedAt, revision: Math.max(revision, range.revision) });
+    const { last, term, timeMs, demotedAt } =
+      previous && previous.last > range.last ? previous : range;
+    merged.push({
+      first,
+      last,
+      term,
+      timeMs,
+      demotedAt,
+      revision: Math.max(revision, range.revision),
+    });
   }
   return merged;
 }

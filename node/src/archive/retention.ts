@@ -12,6 +12,7 @@ import {
   type Subject,
   samplePath,
   segmentName,
+  termOfWriter,
   timeOfId,
 } from "./names.ts";
 import { NO_BYTES } from "./objects.ts";
@@ -19,6 +20,7 @@ import { rangeAt } from "./periods.ts";
 import type { ObjectStore } from "./ports.ts";
 
 const TEST_MARKERS_KEPT = 10;
+const WRITER_MARKERS: ReadonlySet<Marker["type"]> = new Set(["claimed", "confirmed"]);
 
 export interface RetentionPolicy {
   readonly retentionMs: number;
@@ -87,9 +89,14 @@ export function planRetention(
     oldest.index,
   );
   const oldestIndex = Math.min(keptFrom, testedFull?.index ?? keptFrom);
+  // The last writer's markers always stay: they make an outdated copy of the cluster branch.
+  const oldestTerm = markers
+    .filter(({ type, index }) => type === "confirmed" && index < oldestIndex)
+    .reduce((most, { id }) => Math.max(most, termOfWriter(id)), 0);
   const obsoleteMarkers = [
     ...markers.filter((one) => one.type === "expired" && one.timeMs <= abandonedBeforeMs),
     ...markers.filter((one) => one.type === "damaged" && one.index < oldestIndex),
+    ...markers.filter(({ type, id }) => WRITER_MARKERS.has(type) && termOfWriter(id) < oldestTerm),
     ...tests.slice(0, -TEST_MARKERS_KEPT).filter((one) => one !== passed),
   ];
   const keptIds = new Set([...listed, ...inGrace].map(({ id }) => id));

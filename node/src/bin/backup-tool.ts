@@ -7,6 +7,7 @@
  *
  * It prints one JSON document (`dump`: JSON lines), or `CODE: message` on standard error.
  */
+import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -65,7 +66,9 @@ const options = {
   "result-file": text,
   // plan
   "allow-empty": flag,
+  owner: text,
   promote: text,
+  standby: text,
   // restore
   plan: text,
   shards: text,
@@ -214,11 +217,31 @@ function restore(url: string, flags: Flags, argv: readonly string[]): Promise<ob
   });
 }
 
+/**
+ * `--allow-empty` is for a store that starts without data, and restores only if there is something
+ * to restore. `--owner NAMESPACE/NAME` is that store. `--standby` identifies a promoted standby.
+ */
 async function plan(reader: Reader, { promote, ...flags }: Flags): Promise<object> {
   if (flags["allow-empty"] && (await isEmpty(reader))) return { isEmpty: true };
-  if (promote === undefined) return await planRestore(reader);
-  if (promote === "planned" || promote === "forced") return await planPromotion(reader, promote);
-  throw new UsageError("--promote must be planned or forced");
+  if (promote === undefined) {
+    const [namespace = "", name = ""] = flags.owner?.split("/") ?? [];
+    const isImplicit = flags["allow-empty"] && !reader.timeline && reader.target.type === "latest";
+    return await planRestore(reader, isImplicit ? { namespace, name } : null);
+  }
+  if (promote !== "planned" && promote !== "forced")
+    throw new UsageError("--promote must be planned or forced");
+  const standby = createHash("sha256")
+    .update(flags.standby ?? randomUUID())
+    .digest("hex");
+  return await planPromotion(reader, {
+    isForced: promote === "forced",
+    standby: standby.slice(0, 16),
+  });
+}
+
+async function list({ store }: Reader): Promise<object> {
+  const all = await new Timelines(store).readAll();
+  return { timelines: all.map((one) => summarize(one, all)) };
 }
 
 function prefixOf({ prefix = "", "prefix-base64": encoded }: Flags): Uint8Array {
@@ -240,10 +263,7 @@ function changes(reader: Reader, flags: Flags): Promise<object> {
 
 const commands = new Map<string, (reader: Reader, flags: Flags) => Promise<unknown>>([
   ["check", ({ store }) => checkStore(store)],
-  [
-    "list",
-    async ({ store }) => ({ timelines: (await new Timelines(store).readAll()).map(summarize) }),
-  ],
+  ["list", list],
   ["plan", plan],
   ["test", testRestore],
   ["changes", changes],

@@ -405,6 +405,14 @@ const backupSchema = section({
       "all nodes. Empty disables them.",
     { default: "", pattern: "^$|^(s3://[^/@]+(/|\\?|$)|file:///)" },
   ),
+  name: text("The store's name, which `kv backup list` shows beside its timelines.", {
+    default: "",
+    pattern: "^([A-Za-z0-9][\\w.-]{0,62})?$",
+  }),
+  namespace: text("The store's namespace or host, shown with its name.", {
+    default: "",
+    pattern: "^([A-Za-z0-9][\\w.-]{0,62})?$",
+  }),
   intervalMs: milliseconds("How often the leader archives new log entries.", {
     min: 1000,
     max: 3_600_000,

@@ -1,35 +1,157 @@
 /** The replicated state of continuous backups, the steps that change it, and their formats. */
-import { type Format, list, or, struct, text, u64, union } from "../codec/index.ts";
+import { type Format, flag, list, oneOf, or, struct, text, u64, union } from "../codec/index.ts";
 import type { EffectSink, StateView } from "./apply/state.ts";
-import type { ArchiveState, ArchiveStep, Command, CommandResult } from "./types.ts";
+import {
+  type ArchiveProgress,
+  type ArchiveState,
+  type ArchiveStep,
+  type ClusterSettings,
+  type Command,
+  type CommandResult,
+  type Timeline,
+  type TimelineOrigin,
+  toRevision,
+} from "./types.ts";
 
-export const archiveStateFormat: Format<ArchiveState> = struct({
-  clusterId: text,
-  parent: text,
+/** An archive whose last writer is older than these counts as another history. */
+const WRITERS_MAX = 16;
+
+export const TIMELINE_ORIGINS: readonly TimelineOrigin[] = [
+  "blank",
+  "restore",
+  "promotion",
+  "snapshot",
+  "recovery",
+  "branch",
+];
+
+const origin = oneOf(TIMELINE_ORIGINS);
+const timeline = struct<Timeline>({
+  id: text,
   beganAtMs: u64,
+  parent: text,
+  origin,
+  parentRevision: u64,
+  firstRevision: u64,
+});
+const progressFields = {
   index: u64,
   revision: u64,
   timeMs: u64,
-  keys: list(struct({ id: text, until: or(u64, null) })),
+  keys: list(struct<ArchiveProgress["keys"][number]>({ id: text, until: or(u64, null) })),
   inheritedKeys: list(text),
+};
+const progress = struct<ArchiveProgress>(progressFields);
+
+export const archiveStateFormat: Format<ArchiveState> = struct({
+  ...progressFields,
+  clusterId: text,
+  timeline,
+  inheritedShards: list(text),
+  writers: list(struct({ id: text, end: or(u64, null) })),
+  checkedTerm: u64,
+  isReplaced: flag,
+  cancellation: text,
+  restored: or(
+    struct<NonNullable<ArchiveState["restored"]>>({ origin, parentRevision: u64 }),
+    null,
+  ),
 });
 
 export const archiveStepFormat: Format<ArchiveStep> = union({
-  checkpoint: { term: u64, state: archiveStateFormat },
+  begin: { term: u64, clusterId: text, timeline, inheritedShards: list(text), progress },
+  claim: { term: u64, timeline: text, writer: text, revisionMin: u64 },
+  checkpoint: { term: u64, timeline: text, progress },
   demote: {},
-  promote: {},
+  fence: {},
+  cancel: { cancellation: text },
+  resume: { cancellation: text },
+  promote: { clearsFence: flag },
 });
+
+type LeaderStep = Extract<ArchiveStep, { readonly term: number }>;
 
 export function applyArchiveStep(
   view: StateView,
   sink: EffectSink,
   step: ArchiveStep,
 ): CommandResult {
-  const { demotedAt = view.revision, ...promoted } = view.settings;
-  if (step.type === "demote") sink.changeSettings({ ...promoted, demotedAt });
-  else if (step.type === "promote") sink.changeSettings(promoted);
-  else if (step.term === view.term) sink.changeSettings({ ...view.settings, archive: step.state });
+  if (!("term" in step)) sink.changeSettings(demotionAfter(view, step));
+  else if (step.term === view.term) applyLeaderStep(view, sink, step);
   return { type: "settings", revision: view.revision };
+}
+
+function applyLeaderStep(view: StateView, sink: EffectSink, step: LeaderStep): void {
+  const before = view.settings.archive;
+  const change = (archive: ArchiveState): void =>
+    sink.changeSettings({ ...view.settings, archive });
+  if (step.type === "begin") {
+    if (step.timeline.parent !== (before?.timeline.id ?? "")) return;
+    const { clusterId, timeline, inheritedShards } = step;
+    const { isReplaced = false, cancellation = "" } = before ?? {};
+    const unchecked = { writers: [], checkedTerm: 0, isReplaced, cancellation, restored: null };
+    change({ ...step.progress, clusterId, timeline, inheritedShards, ...unchecked });
+    if (timeline.origin === "branch") raiseRevision(view, sink, timeline.firstRevision);
+    return;
+  }
+  if (before?.timeline.id !== step.timeline) return;
+  const checked = { ...before, checkedTerm: step.term };
+  if (step.type === "checkpoint") change({ ...checked, ...step.progress });
+  else if (before.writers.at(-1)?.id !== step.writer) {
+    const writers = [...before.writers, { id: step.writer, end: null }].slice(-WRITERS_MAX);
+    const firstRevision = Math.max(before.timeline.firstRevision, step.revisionMin);
+    change({ ...checked, writers, timeline: { ...before.timeline, firstRevision } });
+    if (step.revisionMin > view.revision) raiseRevision(view, sink, step.revisionMin);
+  }
+}
+
+/**
+ * Clients may have seen revisions of another history, so everything before `revision` counts as
+ * compacted, as after a restore. An import keeps etcd's revisions.
+ */
+function raiseRevision(view: StateView, sink: EffectSink, revision: number): void {
+  if (view.settings.import?.isActive === true) return;
+  if (revision > view.revision) sink.skipTo(toRevision(revision), { keepsHistory: false });
+  else if (revision > view.compactRevision) sink.compact(toRevision(revision));
+}
+
+function demotionAfter(
+  { settings, revision }: StateView,
+  step: Exclude<ArchiveStep, LeaderStep>,
+): ClusterSettings {
+  const { demotedAt, archive, ...others } = settings;
+  const settled = (isReplaced: boolean, cancellation = ""): ClusterSettings => ({
+    ...others,
+    ...(archive && { archive: { ...archive, isReplaced, cancellation } }),
+  });
+  const isReplaced = archive?.isReplaced ?? false;
+  switch (step.type) {
+    case "demote":
+    case "fence":
+      return { ...settled(isReplaced || step.type === "fence"), demotedAt: demotedAt ?? revision };
+    case "cancel":
+      if (demotedAt === undefined || isReplaced) return settings;
+      return { ...settled(false, archive?.cancellation || step.cancellation), demotedAt };
+    case "resume":
+      return step.cancellation === archive?.cancellation ? settled(false) : settings;
+    case "promote":
+      return isReplaced && !step.clearsFence ? settings : settled(false);
+  }
+}
+
+/**
+ * The settings at the first entry of a term, or null if they don't change. A segment in which a
+ * writer has entries after its `end` is from another copy of the cluster.
+ * @param end the last entry of the previous term
+ */
+export function settingsAfterTerm(settings: ClusterSettings, end: number): ClusterSettings | null {
+  const { archive } = settings;
+  const last = archive?.writers.at(-1);
+  if (archive === undefined || last?.end !== null) return null;
+  return {
+    ...settings,
+    archive: { ...archive, writers: archive.writers.with(-1, { ...last, end }) },
+  };
 }
 
 /** Whether a command may change keys or leases. A demoted store rejects those. */

@@ -16,7 +16,7 @@ export { deletionBytesMax } from "./apply/range-budget.ts";
 export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
 export { holdsFor, satisfies } from "./apply/transaction.ts";
-export { archiveStateFormat } from "./archive.ts";
+export { archiveStateFormat, changesData, settingsAfterTerm, TIMELINE_ORIGINS } from "./archive.ts";
 export {
   checkFeatureVersion,
   FEATURE_VERSION,
@@ -187,6 +187,7 @@ export {
   toLogged,
 } from "./transaction-tree.ts";
 export type {
+  ArchiveProgress,
   ArchiveState,
   ArchiveStep,
   ClusterSettings,
@@ -222,6 +223,8 @@ export type {
   ShardStep,
   StoredLease,
   StoredRecord,
+  Timeline,
+  TimelineOrigin,
   Transaction,
   TransactionOperation,
   TransactionPut,

@@ -201,13 +201,24 @@ export interface ClusterSettings {
   readonly demotedAt?: number;
 }
 
-/** How far the log is archived, as of the leader's last checkpoint (archive/). */
-export interface ArchiveState {
-  /** In a restored state, it names the earlier cluster until the new one archives. */
-  readonly clusterId: string;
-  /** The cluster that this one was restored from; empty if none. */
-  readonly parent: string;
+/** How a timeline began. `snapshot`: from a backup file. `branch`: from an outdated disk. */
+export type TimelineOrigin = "blank" | "restore" | "promotion" | "snapshot" | "recovery" | "branch";
+
+/** One history of a store in an archive. */
+export interface Timeline {
+  /** The cluster ID of shard 0 until it branches. A further shard has an ID for its own part. */
+  readonly id: string;
   readonly beganAtMs: number;
+  /** The timeline that its data came from; empty if there is none. */
+  readonly parent: string;
+  readonly origin: TimelineOrigin;
+  /** The last revision that it has in common with the parent. */
+  readonly parentRevision: number;
+  readonly firstRevision: number;
+}
+
+/** How far the log is archived, as of the leader's last checkpoint. */
+export interface ArchiveProgress {
   /** Members keep their log after this entry, and a new leader continues there. */
   readonly index: number;
   /** The latest archived revision and time. */
@@ -219,11 +230,59 @@ export interface ArchiveState {
   readonly inheritedKeys: readonly string[];
 }
 
+/** The replicated state of continuous backups (archive/). */
+export interface ArchiveState extends ArchiveProgress {
+  /** In a restored state, it names the earlier cluster until the new one archives. */
+  readonly clusterId: string;
+  readonly timeline: Timeline;
+  /** On shard 0: the further shards that had archived to the parent timeline, by cluster ID. */
+  readonly inheritedShards: readonly string[];
+  /** The latest leaders that could upload, oldest first, and the last entry of each one's term. */
+  readonly writers: readonly { readonly id: string; readonly end: number | null }[];
+  /** The term of the last leader that has compared the cluster with its archive, or has tried. */
+  readonly checkedTerm: number;
+  /** A standby was promoted in this cluster's place. */
+  readonly isReplaced: boolean;
+  /** Identifies a request to end the demotion, which has to be archived first; or is empty. */
+  readonly cancellation: string;
+  /** Set by a restore, for the timeline that the new cluster begins. */
+  readonly restored: Pick<Timeline, "origin" | "parentRevision"> | null;
+}
+
+/** A step with a `term` does nothing in an entry of another term. */
 export type ArchiveStep =
-  /** Does nothing in an entry of another term. */
-  | { readonly type: "checkpoint"; readonly term: number; readonly state: ArchiveState }
+  /** Begins a timeline, unless its parent is no longer the current one. */
+  | {
+      readonly type: "begin";
+      readonly term: number;
+      readonly clusterId: string;
+      readonly timeline: Timeline;
+      readonly inheritedShards: readonly string[];
+      readonly progress: ArchiveProgress;
+    }
+  /** Adds the leader to the writers, and raises the revision to `revisionMin`. */
+  | {
+      readonly type: "claim";
+      readonly term: number;
+      readonly timeline: string;
+      readonly writer: string;
+      readonly revisionMin: number;
+    }
+  | {
+      readonly type: "checkpoint";
+      readonly term: number;
+      readonly timeline: string;
+      readonly progress: ArchiveProgress;
+    }
   | { readonly type: "demote" }
-  | { readonly type: "promote" };
+  /** Demotes a store that a standby has replaced. */
+  | { readonly type: "fence" }
+  /** Requests the end of a demotion. The store stays read-only until `resume`. */
+  | { readonly type: "cancel"; readonly cancellation: string }
+  /** Ends the demotion if this request is still pending. */
+  | { readonly type: "resume"; readonly cancellation: string }
+  /** Ends the demotion at once. Only `clearsFence` does so in a replaced store. */
+  | { readonly type: "promote"; readonly clearsFence: boolean };
 
 /** The progress of an import from etcd (apply/import.ts). */
 export interface ImportState {

@@ -6,8 +6,15 @@
  * process.
  */
 import { statfs } from "node:fs/promises";
+import type { WriteHold } from "../archive/index.ts";
 import type { Config } from "../config/index.ts";
-import { allPuts, type Command, type CommandResult, decodeCommand } from "../kv/index.ts";
+import {
+  allPuts,
+  type Command,
+  type CommandResult,
+  changesData,
+  decodeCommand,
+} from "../kv/index.ts";
 import type { LogIndex, Member, NodeId } from "../raft/index.ts";
 import {
   type AdminRequest,
@@ -22,6 +29,7 @@ import {
   type Transport,
   type TransportHandlers,
 } from "../replica/index.ts";
+import { ApiError } from "../service/index.ts";
 import { allowanceOf } from "./disk-allowances.ts";
 
 /** Clients can write a good part of the reserve within a second. */
@@ -221,19 +229,23 @@ export class DiskMonitor {
   }
 }
 
-/** A replica whose proposals are checked against the free disk space first. */
+/** A replica whose proposals first pass the check of the disk space, and the archiver's hold. */
 export class GuardedReplica implements ReplicaService {
   readonly reader: StateReader;
   readonly #replica: ReplicaService;
   readonly #monitor: Pick<DiskMonitor, "rejection">;
+  readonly #hold: WriteHold | undefined;
 
-  constructor(replica: ReplicaService, monitor: Pick<DiskMonitor, "rejection">) {
+  constructor(replica: ReplicaService, monitor: Pick<DiskMonitor, "rejection">, hold?: WriteHold) {
+    this.#hold = hold;
     this.reader = replica.reader;
     this.#replica = replica;
     this.#monitor = monitor;
   }
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
+    if (this.#hold?.isHolding() && changesData(command))
+      return this.#hold.after(deadlineMs, (leftMs) => this.propose(command, leftMs));
     const rejection = this.#monitor.rejection(command);
     return rejection === null
       ? this.#replica.propose(command, deadlineMs)
@@ -243,7 +255,11 @@ export class GuardedReplica implements ReplicaService {
     return this.#replica.readBarrier(deadlineMs);
   }
   lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
-    return this.#replica.lease(ask, deadlineMs);
+    if (!(ask.renews && this.#hold?.isHolding())) return this.#replica.lease(ask, deadlineMs);
+    return this.#hold.after(deadlineMs, (leftMs) => {
+      if (this.status().state.settings.demotedAt === undefined) return this.lease(ask, leftMs);
+      throw new ApiError("DEMOTED", "the store has become read-only");
+    });
   }
   touchHistory(revision: number): void {
     this.#replica.touchHistory(revision);

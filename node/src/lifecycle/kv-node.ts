@@ -487,8 +487,8 @@ export class KvNode implements NodeService {
     log.info({ ...identity, ...opened.recovered.summary }, "recovered");
     const failures = new WriteFailures();
     const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
-    const guarded = new GuardedReplica(replica, monitor);
-    const archiver = this.#startArchiver(replica, opened);
+    const archiver = this.#startArchiver(replica, opened, shards);
+    const guarded = new GuardedReplica(replica, monitor, archiver.hold);
     return {
       replica,
       guarded,
@@ -502,11 +502,16 @@ export class KvNode implements NodeService {
     };
   }
 
-  #startArchiver(replica: Replica, { storage, recovered }: OpenedStorage): Archiver {
+  #startArchiver(
+    replica: Replica,
+    { storage, recovered }: OpenedStorage,
+    shards: Shards | null,
+  ): Archiver {
     const { config, destination = null, keys, runtime, log } = this.#setup;
     const archiver = new Archiver({
       clusterId: recovered.identity.clusterId,
       shard: Math.max(0, config.sharding.shard),
+      ...(shards && { askHome: (action) => shards.askHome(action) }),
       options: config.backup,
       destination,
       replica,

@@ -36,6 +36,6 @@ export { SnapshotExport } from "./snapshot/export.ts";
 export { CHUNK_BYTES_MAX } from "./snapshot/format.ts";
 export { SnapshotImport } from "./snapshot/import.ts";
 export { recordPages, rekey } from "./snapshot/rekey.ts";
-export { checkState, forceNewCluster } from "./snapshot/restore.ts";
+export { checkState, forceNewCluster, type NewCluster } from "./snapshot/restore.ts";
 export { NO_ORIGIN, replay, STATE_MACHINE_DEFAULTS, StateMachine } from "./state-machine.ts";
 export type { HashSecret } from "./write/keyed-hash.ts";

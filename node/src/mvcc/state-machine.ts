@@ -20,6 +20,7 @@ import {
   keysRead,
   readsRange,
   settingsAfter,
+  settingsAfterTerm,
   TAG_EVENT,
   tagRange,
 } from "../kv/index.ts";
@@ -217,6 +218,7 @@ export class StateMachine {
         this.#assertNext(entry);
         this.#effects.term = entry.term;
         this.#effects.index = entry.index;
+        if (entry.term !== this.#effects.stats.appliedTerm) this.#beginTerm();
         if (decoded !== null) {
           const comparison = this.#compare(decoded.command);
           if (comparison !== null) {
@@ -329,6 +331,11 @@ export class StateMachine {
       `entry ${entry.index} of term ${entry.term} cannot follow applied entry ${appliedIndex} of ` +
         `term ${appliedTerm}`,
     );
+  }
+
+  #beginTerm(): void {
+    const settings = settingsAfterTerm(this.#effects.settings, this.#effects.stats.appliedIndex);
+    if (settings !== null) this.#effects.changeSettings(settings);
   }
 
   #applyCommand(command: Command): ProposalResult["result"] {

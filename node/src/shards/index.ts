@@ -23,4 +23,4 @@ export { Feed } from "./routing/feed.ts";
 export type { RoutedRequest } from "./routing/routed-replica.ts";
 export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";
 export { Shards } from "./shards.ts";
-export { codeOf, sleep, tolerate } from "./tasks.ts";
+export { codeOf, Deadline, sleep, tolerate } from "./tasks.ts";

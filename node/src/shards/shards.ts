@@ -22,7 +22,7 @@ import { stateOf, Topology } from "./routing/topology.ts";
 import { REPORT_MS, type Report } from "./rpc/calls.ts";
 import { ShardServer } from "./rpc/server.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
-import { Signal, sleep, TICK_MS, tolerate } from "./tasks.ts";
+import { BACKGROUND_MS, Signal, sleep, TICK_MS, tolerate } from "./tasks.ts";
 
 /** Changes with each step that other nodes wait for, but not with a batch of a copy or purge. */
 function milestoneOf(state: ShardState): string {
@@ -112,6 +112,18 @@ export class Shards implements Router, OtherShards {
   /** @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
   port(request: RoutedRequest): ReplicaPort {
     return new RoutedReplica(this, request);
+  }
+
+  /**
+   * Sends an action of continuous backups to the leader of shard 0.
+   * @returns its report, or null unless this is a further shard that the store's map names
+   */
+  async askHome<Report>(action: string): Promise<Report | null> {
+    const { topology } = this;
+    topology.connect();
+    if (this.setup.shard === 0 || topology.isDetached) return null;
+    const deadline = topology.deadline(BACKGROUND_MS);
+    return JSON.parse(await topology.home.callLeader("backup", action, deadline));
   }
 
   /** Known to the leader of shard 0. */

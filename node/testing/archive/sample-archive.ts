@@ -6,6 +6,7 @@ import {
   fullPath,
   type Marker,
   markerPath,
+  type NamedTimeline,
   partPath,
   type Segment,
   samplePath,
@@ -26,7 +27,35 @@ export function fullAt(index: number): FullBackup {
 }
 
 export function segmentOf(first: number, last: number): Segment {
-  return { first, last, revision: last, timeMs: 10 * last, demotedAt: 0, id: `${first}.${last}` };
+  return {
+    first,
+    last,
+    revision: last,
+    timeMs: 10 * last,
+    term: 1,
+    demotedAt: 0,
+    writer: "1.w",
+    id: `${first}.${last}`,
+  };
+}
+
+export function timelineAt(
+  id: string,
+  index: number,
+  change: Partial<NamedTimeline> = {},
+): NamedTimeline {
+  const origin = change.parent ? "restore" : "blank";
+  const revisions = { parentRevision: index, firstRevision: index };
+  return {
+    id,
+    beganAtMs: 10 * index,
+    parent: "",
+    origin,
+    ...revisions,
+    name: "",
+    namespace: "",
+    ...change,
+  };
 }
 
 /** One shard's directory. */

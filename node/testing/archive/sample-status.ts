@@ -14,6 +14,7 @@ export function sampleBackupStatus(nowMs: number): ShardBackupStatus {
     isEnabled: true,
     isListed: true,
     demotedAt: null,
+    demotion: "none",
     revision: 90_010,
     archivedRevision: 90_000,
     lagMs: 2500,

@@ -99,6 +99,7 @@ export class ReferenceState {
   sealingKey: string | null = null;
   reencryption: ModelReencryption | null = null;
   demotedAt: number | null = null;
+  #cancellation = "";
   readonly import: ReferenceImport = new ReferenceImport(this);
   #featureVersion = 1;
   /** Of each key, oldest first. */
@@ -137,7 +138,10 @@ export class ReferenceState {
 
   #archive({ step }: Extract<Command, { type: "archive" }>): CommandResult {
     if (step.type === "demote") this.demotedAt ??= this.revision;
-    if (step.type === "promote") this.demotedAt = null;
+    if (step.type === "demote") this.#cancellation = "";
+    if (step.type === "cancel" && this.demotedAt !== null) this.#cancellation ||= step.cancellation;
+    const isResumed = step.type === "resume" && step.cancellation === this.#cancellation;
+    if (step.type === "promote" || isResumed) [this.demotedAt, this.#cancellation] = [null, ""];
     return { type: "settings", revision: this.revision };
   }
 

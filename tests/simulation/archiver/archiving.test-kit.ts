@@ -80,6 +80,8 @@ export class Archiving {
       retentionMs: random.pick([1000, 5000, 1e9]),
       fullBackupsMin: random.integer(1, 3),
       graceMs: 4000,
+      name: "",
+      namespace: "",
     };
   }
 

@@ -116,7 +116,7 @@ export class Auditor {
       )
     )
       return "the leaders";
-    const listed = summarize(store).periods.at(-1);
+    const listed = summarize(store, [store]).periods.at(-1);
     const isReported = isDeepStrictEqual(listed, status.periods.at(-1));
     return isReported && (listed || store.catalogs.size > 1)
       ? ""
@@ -125,7 +125,8 @@ export class Auditor {
 
   async #list(): Promise<StoreCatalog | null> {
     const timelines = new this.#world.system.archive.Timelines(this.#setup.bucket.contents);
-    return (await timelines.list()).length === 0 ? null : await timelines.select(null, LATEST);
+    const { length } = await this.#world.system.archive.listTimelines(this.#setup.bucket.contents);
+    return length === 0 ? null : await timelines.select(null, LATEST);
   }
 
   #status(): BackupStatus | null {

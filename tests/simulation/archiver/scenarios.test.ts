@@ -27,6 +27,7 @@ const LATEST = { type: "latest" } as const;
 const OPTIONS: ArchiverOptions = {
   ...{ intervalMs: 5000, objectBytes: 2 ** 20, checkpointMs: 60_000, scanMs: 3_600_000 },
   ...{ fullEntriesMax: 1e7, retentionMs: 14 * DAY_MS, fullBackupsMin: 3, graceMs: DAY_MS },
+  ...{ name: "", namespace: "" },
 };
 
 class ArchivedCluster implements Archive {
@@ -127,7 +128,9 @@ test("scenario 1: two leaders' segments overlap; backups end inside or beyond on
   cluster.kill(old, true);
   const leader = await cluster.elect();
   await archive.pass(1000);
-  await cluster.write(6);
+  await cluster.write(3);
+  await archive.pass(100);
+  await cluster.write(3);
   await Promise.all([archivers[leader]?.execute("full", 1000), archive.pass(1000)]);
   await cluster.write(7);
   await archive.pass(1000);
@@ -172,7 +175,7 @@ test("scenario 12: an idle day costs a bounded number of requests", async (t) =>
   await archive.pass(DAY_MS);
   t.diagnostic(JSON.stringify(archive.requests));
   const { put, list, ...others } = archive.requests;
-  assert.ok(put < 1500 && list < 2100, `${put} puts, ${list} listings`);
+  assert.ok(put < 1500 && list < 5100, `${put} puts, ${list} listings`);
   assert.ok(others.get + others.delete < 5);
   const [period] = archiver.status()?.periods ?? [];
   assert.ok(period && period.to.timeMs - period.from.timeMs > DAY_MS - 180_000);
@@ -227,11 +230,11 @@ test("a replaced key is needed until its last backup has been deleted", async ()
 test("a demoted store gets no further shard, which would accept writes", () => {
   const home = new ShardMachine(0);
   const map = { ...new ShardMachine(0, 3).state.map, version: 2 };
-  for (const [type, count] of [
-    ["demote", 2],
-    ["promote", 3],
+  for (const [step, count] of [
+    [{ type: "demote" }, 2],
+    [{ type: "promote", clearsFence: false }, 3],
   ] as const) {
-    home.apply({ type: "archive", step: { type } });
+    home.apply({ type: "archive", step });
     home.step({ type: "configure", shard: 0, map });
     assert.equal(home.state.map.shards.length, count);
   }

@@ -221,21 +221,26 @@ test("what a node writes to its disk", () => compare("disk.txt", diskAfter(comma
 test("what an import writes to the disk", () => compare("import.txt", diskAfter(SAMPLE_IMPORT)));
 
 test("what continuous backups write to the disk", () => {
-  const state = {
-    ...{ clusterId: CLUSTER, parent: "p", beganAtMs: 2 ** 41, index: 2 ** 40, revision: 2 ** 52 },
-    ...{
-      timeMs: 2 ** 42,
-      keys: [
-        { id: "k1", until: 7 },
-        { id: "k2", until: null },
-      ],
-      inheritedKeys: ["k0"],
-    },
+  const progress = {
+    ...{ index: 2 ** 40, revision: 2 ** 52, timeMs: 2 ** 42, inheritedKeys: ["k0"] },
+    keys: [
+      { id: "k1", until: 7 },
+      { id: "k2", until: null },
+    ],
+  };
+  const timeline = {
+    ...{ id: CLUSTER, beganAtMs: 2 ** 41, parent: "", origin: "branch" as const },
+    ...{ parentRevision: 1, firstRevision: 2 ** 50 },
   };
   const steps = [
-    { type: "checkpoint", term: 1, state },
-    { type: "promote" },
+    { type: "begin", term: 1, clusterId: CLUSTER, timeline, inheritedShards: ["s"], progress },
+    { type: "claim", term: 1, timeline: CLUSTER, writer: "1.w", revisionMin: 0 },
+    { type: "checkpoint", term: 1, timeline: CLUSTER, progress },
     { type: "demote" },
+    { type: "cancel", cancellation: "c" },
+    { type: "resume", cancellation: "c" },
+    { type: "promote", clearsFence: false },
+    { type: "fence" },
   ] as const;
   compare("archive.txt", diskAfter(steps.map((step) => ({ type: "archive", step }))));
 });

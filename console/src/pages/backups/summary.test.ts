@@ -9,7 +9,13 @@ const healthy = sampleBackupStatus(nowMs);
 
 function judge(...changes: readonly Partial<ShardBackupStatus>[]): string[] {
   const shards = changes.map((change, shard) => ({ ...healthy, shard, ...change }));
-  const status = { timeline: "", periods: healthy.periods, shards };
+  const status = {
+    parent: null,
+    otherTimelines: [],
+    timeline: "",
+    periods: healthy.periods,
+    shards,
+  };
   const findings = findBackupProblems(status, nowMs);
   const { tone, sentence } = summarize(status, findings);
   return [`${tone}: ${sentence}`, ...findings.map(({ message }) => message)];

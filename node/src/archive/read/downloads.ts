@@ -1,15 +1,8 @@
 /** Reads full backups and segments in order, with a bounded number of downloads ahead. */
 import { ByteReader } from "../../codec/index.ts";
 import type { Entry } from "../../raft/index.ts";
-import { type Catalog, listNames } from "../catalog.ts";
-import {
-  type FullBackup,
-  fullPath,
-  partPath,
-  type Segment,
-  segmentName,
-  segmentPath,
-} from "../names.ts";
+import { type Catalog, listHour } from "../catalog.ts";
+import { type FullBackup, fullPath, partPath, type Segment, segmentPath } from "../names.ts";
 import {
   DamageError,
   decodeSegment,
@@ -76,7 +69,7 @@ export async function* listSegments(
   const directories = catalog.logDirectories.filter(isWanted);
   let waiting: (Segment & Sized)[] = [];
   for (const [at, { path }] of directories.entries()) {
-    waiting = [...waiting, ...(await listNames(store, path, segmentName)).filter(isWanted)];
+    waiting = [...waiting, ...(await listHour(store, path, catalog.markers)).filter(isWanted)];
     waiting.sort((one, other) => one.first - other.first);
     const next = directories[at + 1]?.first ?? Number.POSITIVE_INFINITY;
     yield* waiting.filter(({ first }) => first <= next);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SampleArchive } from "../../../testing/archive/sample-archive.ts";
+import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
 import {
   ALL_KEYS,
   firstShardState,
@@ -29,7 +29,7 @@ async function rangeCounts(...states: readonly Partial<ShardState>[]): Promise<u
   for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).sample(1, []);
   const layout = await readLayout({
     archive,
-    store: await new Timelines(archive.store).read({ clusterId: "a", beganAtMs: 0, parent: "" }),
+    store: await new Timelines(archive.store).read(timelineAt("a", 0)),
     target: { type: "revision", revision: 1 },
     replay: ({ directory }) => {
       const shard = NAMES.indexOf(directory);

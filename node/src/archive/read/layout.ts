@@ -18,12 +18,12 @@ import {
   shardStateFormat,
 } from "../../kv/index.ts";
 import { type Catalog, CatalogReader } from "../catalog.ts";
-import { directoryOf, type StateSample, samplePath } from "../names.ts";
+import { type StateSample, samplePath } from "../names.ts";
 import { DamageError, readObject, timeOf } from "../objects.ts";
 import { type Chain, chainsOf, compareTo, includes, notRestorable } from "../periods.ts";
 import { type Archive, ArchiveError } from "../ports.ts";
+import { type StoreCatalog, shardDirectoryOf } from "../store-catalog.ts";
 import { listSegments, readLog } from "./downloads.ts";
-import type { StoreCatalog } from "./timelines.ts";
 
 export interface RestoredShard {
   readonly catalog: Catalog;
@@ -49,7 +49,7 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
   const shards = [{ catalog: store.home, state: home }];
   let { map } = home;
   for (let entry = map.shards[1]; entry !== undefined; entry = map.shards[shards.length]) {
-    const directory = directoryOf(entry.clusterId);
+    const directory = shardDirectoryOf(store, entry.clusterId);
     const catalog =
       store.catalogs.get(directory) ?? (await new CatalogReader(archive.store, directory).read());
     const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);

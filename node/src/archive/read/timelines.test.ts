@@ -2,15 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { MemoryStore } from "../../../testing/archive/memory-store.ts";
-import { SampleArchive } from "../../../testing/archive/sample-archive.ts";
+import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
 import { timelineName } from "../names.ts";
-import { isDemoted, pinTarget, Timelines } from "./timelines.ts";
+import { isDemoted, pinTarget } from "../store-catalog.ts";
+import { Timelines } from "./timelines.ts";
 
 const LATEST = { type: "latest" } as const;
 
 /** A timeline with a full backup at `index`, and nine entries after it. */
 function begin(clusterId: string, index: number, { parent = "", store = new MemoryStore() } = {}) {
-  const name = timelineName.write({ clusterId, beganAtMs: 10 * index, parent });
+  const name = timelineName.write(timelineAt(clusterId, index, { parent }));
   return new SampleArchive(clusterId, store)
     .add(`timelines/${name}`)
     .fulls(index)
@@ -23,8 +24,8 @@ function select({ store }: SampleArchive, target: RestoreTarget = LATEST) {
 
 test("in a chain of timelines, the target selects one", async () => {
   const archive = begin("b", 20, { ...begin("a", 1), parent: "a" });
-  assert.equal((await select(archive)).clusterId, "b");
-  assert.equal((await select(archive, { type: "time", timeMs: 50 })).clusterId, "a");
+  assert.equal((await select(archive)).id, "b");
+  assert.equal((await select(archive, { type: "time", timeMs: 50 })).id, "a");
   await assert.rejects(select(archive, { type: "time", timeMs: 150 }), { code: "ARCHIVE_GAP" });
   await assert.rejects(select(new SampleArchive()), { code: "ARCHIVE_EMPTY" });
 });
@@ -35,11 +36,14 @@ test("neither a blank cluster nor a copy hides the real one, unless it was promo
   await assert.rejects(select(begin("b", 5, { ...real, parent: "a" })), {
     code: "TIMELINE_AMBIGUOUS",
   });
-  assert.equal((await select(real.mark({ type: "promoted", timeMs: 50 }))).clusterId, "b");
+  assert.equal(
+    (await select(real.mark({ type: "promoted", timeMs: 50, id: "s", index: 0 }))).id,
+    "b",
+  );
 });
 
 test("a timeline that has begun twice is one", async () => {
-  assert.equal((await select(begin("a", 2, begin("a", 1)))).clusterId, "a");
+  assert.equal((await select(begin("a", 2, begin("a", 1)))).id, "a");
 });
 
 test("the latest point is one that all shards have, and never one before a gap", async () => {

@@ -1,16 +1,19 @@
 /**
- * Continuous backups on one node. While the node leads, it archives its shard. Nothing in the
- * replica waits for it: the only effect on a member is that it trims its log later.
+ * Continuous backups on one node. While the node leads, it archives its shard. Apart from a
+ * node's first writes (write-hold.ts), nothing waits for it: members only trim their log later.
  */
 import type { BackupStatus, RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
-import type { ArchiveState } from "../../kv/index.ts";
+import type { ArchiveState, ClusterSettings } from "../../kv/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
-import { directoryOf } from "../names.ts";
+import { Deadline, sleep, tolerate } from "../../shards/index.ts";
+import { createId, directoryOf } from "../names.ts";
 import { advertised, isOngoing, restrict } from "../periods.ts";
-import { Leadership, REPORTED_MAX } from "./leadership.ts";
+import { Leadership, type LeadershipStatus, POLL_MS, REPORTED_MAX } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
-import { type ArchiverSetup, PROPOSAL_MS } from "./setup.ts";
+import type { ArchiverSetup, HomeTimeline } from "./setup.ts";
 import { Task } from "./task.ts";
+import { beginTimeline, propose } from "./tenure.ts";
+import { WriteHold } from "./write-hold.ts";
 
 const TICK_MS = 100;
 /** How long a shutdown waits for the last segment. */
@@ -18,12 +21,26 @@ const FLUSH_MS = 2000;
 /** After this time, the next leader has archived what a former one has left. */
 const HANDOVER_MS = 15_000;
 
-export const BACKUP_ACTIONS: readonly BackupAction[] = ["status", "full", "demote", "promote"];
-export type BackupAction = "status" | "full" | "demote" | "promote";
+/** `timeline` and `branch` are what the other shards ask of shard 0. */
+export const BACKUP_ACTIONS = [
+  "status",
+  "full",
+  "demote",
+  "promote",
+  "forcePromote",
+  "timeline",
+  "branch",
+] as const;
+export type BackupAction = (typeof BACKUP_ACTIONS)[number];
 
 /** A leader's response to an action. */
 export interface ShardReport {
   readonly status: ShardBackupStatus;
+  /** The shard's directory in the archive. */
+  readonly directory: string;
+  /** Only from shard 0, once it has begun a timeline. */
+  readonly home: HomeTimeline | null;
+  readonly otherTimelines: BackupStatus["otherTimelines"];
   /** See `membershipsOf`. */
   readonly memberships: Readonly<Record<string, RestorablePeriod>>;
 }
@@ -32,23 +49,35 @@ export interface ShardReport {
 export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
   // A shard that has just left reports nothing, and shard 0 hasn't listed its objects yet.
   const unknown = Object.entries(home.memberships).filter(
-    ([shard, one]) =>
-      isOngoing(one) && !others.some(({ status }) => directoryOf(status.clusterId) === shard),
+    ([shard, one]) => isOngoing(one) && !others.some(({ directory }) => directory === shard),
   );
   const periods = others.reduce(
-    (common, { status }) =>
-      restrict(common, status.periods, home.memberships[directoryOf(status.clusterId)]),
+    (common, { status, directory }) =>
+      restrict(common, status.periods, home.memberships[directory]),
     unknown.reduce((left, [, one]) => restrict(left, [], one), home.status.periods),
   );
+  const { timeline } = home.home ?? {};
   const shards = [home, ...others].map(({ status }) => status);
   return {
-    timeline: home.status.clusterId,
+    timeline: timeline?.id ?? home.status.clusterId,
+    parent: timeline?.parent ? { timeline: timeline.parent, ...branchPointOf(timeline) } : null,
+    otherTimelines: home.otherTimelines,
     periods: advertised(periods).slice(-REPORTED_MAX),
     shards,
   };
 }
 
-const NOT_ARCHIVING: ReturnType<Leadership["status"]> = {
+function branchPointOf({ origin, parentRevision, beganAtMs }: ArchiveState["timeline"]) {
+  return { origin, revision: parentRevision, timeMs: beganAtMs };
+}
+
+function demotionOf({ demotedAt, archive }: ClusterSettings): ShardBackupStatus["demotion"] {
+  if (demotedAt === undefined) return "none";
+  if (archive?.isReplaced) return "replaced";
+  return archive?.cancellation ? "canceling" : "demoted";
+}
+
+const NOT_ARCHIVING: LeadershipStatus = {
   isListed: false,
   archivedRevision: 0,
   lagMs: 0,
@@ -65,6 +94,7 @@ const NOT_ARCHIVING: ReturnType<Leadership["status"]> = {
 export class Archiver {
   /** How often this process has found that entries were lost before they were archived. */
   gaps = 0;
+  readonly hold: WriteHold;
   readonly #setup: ArchiverSetup;
   readonly #beginning: Task;
   #leadership: Leadership | null = null;
@@ -73,6 +103,7 @@ export class Archiver {
 
   constructor(setup: ArchiverSetup) {
     this.#setup = setup;
+    this.hold = new WriteHold(setup);
     this.#beginning = new Task(setup, "beginning a timeline", setup.options.intervalMs);
   }
 
@@ -88,6 +119,7 @@ export class Archiver {
 
   stop(): void {
     this.#stopTicks?.();
+    this.hold.release();
     this.#leadership?.end();
   }
 
@@ -101,6 +133,7 @@ export class Archiver {
       clusterId,
       isEnabled: destination !== null,
       demotedAt: state.settings.demotedAt ?? null,
+      demotion: demotionOf(state.settings),
       revision: state.revision,
       ...(this.#leadership?.status() ?? NOT_ARCHIVING),
       keysNeeded: keysNeeded(this.#setup),
@@ -111,11 +144,17 @@ export class Archiver {
   /** Every action can be repeated. @throws ReplicaError NO_LEADER unless this node leads */
   async execute(action: BackupAction, deadlineMs: number): Promise<ShardReport> {
     const { replica } = this.#setup;
-    if (action === "demote" || (action === "promote" && !this.#leadership?.isFenced()))
+    if (action === "demote")
       await replica.propose({ type: "archive", step: { type: action } }, deadlineMs);
     else await replica.readBarrier(deadlineMs);
     this.#tick();
-    if (action === "full") this.#leadership?.requestFull();
+    const leadership = this.#leadership;
+    if (action === "full") leadership?.requestFull();
+    if (action === "promote") await this.#cancelDemotion(deadlineMs);
+    if (action === "forcePromote") await this.#forcePromotion();
+    if (action === "branch" && leadership?.tenure.isConfirmed)
+      await leadership.tenure.branch("the archive has a history that another shard lacks");
+    this.#tick();
     const report = this.report();
     if (report === null || (action === "full" && report.status.isEnabled && !this.#leadership))
       throw new ReplicaError("NO_LEADER", "the leader has changed");
@@ -125,8 +164,63 @@ export class Archiver {
   /** Returns null unless this node leads. */
   report(): ShardReport | null {
     const status = this.status();
-    const memberships = Object.fromEntries(this.#leadership?.inventory.memberships() ?? []);
-    return status && { status, memberships };
+    if (status === null) return null;
+    const { replica, clusterId, shard } = this.#setup;
+    const { inventory, tenure, neighbors, timeline: led } = this.#leadership ?? {};
+    const { archive } = replica.status().state.settings;
+    const own = archive?.clusterId === clusterId ? archive : undefined;
+    const isConfirmed = tenure?.isConfirmed === true && led === own?.timeline.id;
+    const { timeline, inheritedShards = [], isReplaced = false } = own ?? {};
+    return {
+      status,
+      directory: directoryOf(timeline?.id ?? clusterId),
+      home: timeline && shard === 0 ? { timeline, inheritedShards, isReplaced, isConfirmed } : null,
+      otherTimelines: (neighbors?.active ?? []).map(({ id, name, namespace }) => ({
+        timeline: id,
+        name,
+        namespace,
+      })),
+      memberships: Object.fromEntries(inventory?.memberships() ?? []),
+    };
+  }
+
+  /**
+   * A standby may take over for as long as the archive ends with the demotion. So the store stays
+   * read-only until the cancellation is archived, which may be after the deadline.
+   */
+  async #cancelDemotion(deadlineMs: number): Promise<void> {
+    const { replica, runtime, destination } = this.#setup;
+    const settings = (): ClusterSettings => replica.status().state.settings;
+    if (settings().demotedAt === undefined) return;
+    const { archive } = settings();
+    // No standby follows a cluster that has no timeline yet, unless it's the recovered primary.
+    const isCopy = archive?.restored && archive.restored.origin !== "recovery";
+    if (archive === undefined || isCopy) return await this.#forcePromotion();
+    if (destination === null || this.#leadership?.tenure.rejection) return;
+    // The response must reach the client in time.
+    const deadline = new Deadline(runtime, deadlineMs * 0.75);
+    const cancellation = createId(runtime.wallMs(), () => runtime.random());
+    await replica.propose({ type: "archive", step: { type: "cancel", cancellation } }, deadlineMs);
+    while (demotionOf(settings()) === "canceling" && !deadline.hasPassed)
+      await sleep(runtime, POLL_MS);
+  }
+
+  /** Doesn't wait for the archive. But it ends a fence only if the archive no longer has it. */
+  async #forcePromotion(): Promise<void> {
+    const { tenure } = this.#leadership ?? {};
+    const { demotedAt, archive } = this.#setup.replica.status().state.settings;
+    if (demotedAt === undefined) return;
+    let clearsFence = false;
+    if (archive?.isReplaced === true && tenure !== undefined) {
+      const isListed = await tenure.check("tail").then(
+        () => true,
+        (error: unknown) => tolerate(error) ?? error === tenure.rejection,
+      );
+      clearsFence = isListed && !tenure.isFenced && tenure.fenceProblem === null;
+    }
+    if (archive?.isReplaced === true && !clearsFence) return;
+    if (tenure?.rejection) await tenure.branch("the store was promoted by force");
+    await propose(this.#setup, { type: "promote", clearsFence });
   }
 
   #tick(): void {
@@ -134,38 +228,27 @@ export class Archiver {
     const { raft, state, corrupt } = replica.status();
     const isLeader = raft.role === "leader" && state.appliedTerm === raft.term && !corrupt;
     const nowMs = runtime.monotonicMs();
-    if (this.#leadership !== null && !(isLeader && this.#leadership.term === raft.term)) {
+    const { archive } = state.settings;
+    const { term, timeline } = this.#leadership ?? {};
+    this.hold.isHolding();
+    if (
+      this.#leadership &&
+      !(isLeader && term === raft.term && timeline === archive?.timeline.id)
+    ) {
       this.#leadership.end();
       this.#former = { leadership: this.#leadership, endedAtMs: nowMs };
       this.#leadership = null;
     }
     if (nowMs - (this.#former?.endedAtMs ?? nowMs) > HANDOVER_MS) this.#former = null;
     if (!isLeader || destination === null || keys.problem() !== "") return;
-    const { archive } = state.settings;
     if (archive?.clusterId !== clusterId) {
-      this.#beginning.runAfter(0, () => this.#begin(archive));
+      this.#beginning.runAfter(0, () => beginTimeline(this.#setup, raft.term));
       return;
     }
     this.#leadership ??= new Leadership({ ...this.#setup, destination }, archive, () =>
       this.#onGap(),
     );
     this.#leadership.tick(archive);
-  }
-
-  /** This precedes all uploads, so every restored state names the timeline that it came from. */
-  #begin(parent: ArchiveState | undefined): Promise<unknown> {
-    const { replica, runtime, clusterId, keys } = this.#setup;
-    const {
-      raft,
-      state: { appliedIndex: index, revision },
-    } = replica.status();
-    const timeMs = Math.floor(runtime.wallMs());
-    const timeline = { clusterId, parent: parent?.clusterId ?? "", beganAtMs: timeMs };
-    const state = { ...timeline, index, revision, timeMs, keys: [], inheritedKeys: keys.ids };
-    return replica.propose(
-      { type: "archive", step: { type: "checkpoint", term: raft.term, state } },
-      PROPOSAL_MS,
-    );
   }
 
   #onGap(): void {

@@ -1,7 +1,7 @@
 /** The leader's picture of its shard's archive: the last listing, and its own uploads since. */
-import type { RestorablePeriod, RestoreTestSummary } from "@kvcluster/protocol";
+import type { RestorablePeriod } from "@kvcluster/protocol";
 import { type Catalog, CatalogReader, listNames } from "../catalog.ts";
-import { type Marker, type StateSample, type Subject, TIMELINES, timelineName } from "../names.ts";
+import { type StateSample, type Subject, TIMELINES, timelineName } from "../names.ts";
 import {
   type Coverage,
   isOngoing,
@@ -20,11 +20,6 @@ function union(one: Coverage, other: Coverage): Coverage {
   const fulls =
     added.length === 0 ? one.fulls : [...one.fulls, ...added].sort((a, b) => a.index - b.index);
   return { ranges: mergeRanges([...one.ranges, ...other.ranges]), fulls };
-}
-
-export function lastTestOf(markers: readonly Marker[]): RestoreTestSummary | null {
-  const test = markers.findLast((one) => one.type === "tested");
-  return test ? { timeMs: test.timeMs, durationMs: test.durationMs, error: test.error } : null;
 }
 
 export class Inventory {
@@ -69,11 +64,6 @@ export class Inventory {
       ...this.coverage,
       fulls: this.coverage.fulls.filter(({ id }) => !ids.has(id)),
     };
-  }
-
-  /** Costs one request. */
-  async haveMarkersChanged(): Promise<boolean> {
-    return JSON.stringify(await this.#reader.markers()) !== JSON.stringify(this.catalog?.markers);
   }
 
   async scan(): Promise<Catalog> {

@@ -3,19 +3,22 @@
  * and retention. Each is a task of its own, so a slow or failing one holds up no other.
  */
 import type { BackupProblem, ShardBackupStatus } from "@kvcluster/protocol";
-import type { ArchiveState, ArchiveStep } from "../../kv/index.ts";
+import type { ArchiveState } from "../../kv/index.ts";
 import { sleep, tolerate } from "../../shards/index.ts";
-import { type Catalog, lastIndexOf } from "../catalog.ts";
-import { createId, fullPath, markerPath } from "../names.ts";
-import { NO_BYTES, readObject } from "../objects.ts";
+import type { Catalog } from "../catalog.ts";
+import { lastTestOf } from "../markers.ts";
+import { createId, fullPath, type Marker } from "../names.ts";
+import { NO_BYTES } from "../objects.ts";
 import { ArchiveError } from "../ports.ts";
 import { expire, obsoletePaths, planRetention, type RetentionPlan } from "../retention.ts";
 import { uploadParts } from "./full-backup.ts";
-import { Inventory, lastTestOf } from "./inventory.ts";
+import { Inventory } from "./inventory.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { keysAfter, keysInUse } from "./needed-keys.ts";
+import { Neighbors } from "./neighbors.ts";
 import { type EnabledSetup, PROPOSAL_MS } from "./setup.ts";
 import { Task } from "./task.ts";
+import { propose, Tenure } from "./tenure.ts";
 import { Uploader } from "./uploader.ts";
 
 /** Of periods and full backups in a status. */
@@ -24,14 +27,36 @@ export const REPORTED_MAX = 10;
 const OBJECTS_PER_CHECKPOINT = 2;
 /** A denied delete doesn't end a retention pass, but this many do. */
 const FAILED_DELETES_MAX = 100;
+export const POLL_MS = 20;
+/** These say nothing about the bucket. */
+const CLUSTER_ERRORS = ["NO_LEADER", "SHARD_UNAVAILABLE"];
 const CLOCK_ERROR_MS_MAX = 600_000;
+/** After this time, a leader stops holding writes for a bucket that doesn't respond. */
+export const CHECK_MS_MAX = 3000;
+
+/** The fields of a status that only an archiving leader knows. */
+export type LeadershipStatus = Omit<
+  ShardBackupStatus,
+  | "shard"
+  | "clusterId"
+  | "isEnabled"
+  | "demotedAt"
+  | "demotion"
+  | "revision"
+  | "keysNeeded"
+  | "hasKeyRecovery"
+>;
 
 export class Leadership {
   readonly term: number;
+  readonly timeline: string;
   readonly inventory: Inventory;
+  readonly tenure: Tenure;
+  readonly neighbors: Neighbors;
+  readonly #beganAtMs: number;
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #log: LogArchiver;
-  readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint", Task>>;
+  readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
   #hasEnded = false;
   /** The log's size at the last tick, and its growth since the last upload began. */
   #logBytes = { size: 0, growth: 0 };
@@ -46,11 +71,17 @@ export class Leadership {
 
   constructor(setup: EnabledSetup, start: ArchiveState, onGap: () => void) {
     const { replica, destination, options } = setup;
-    const uploader = new Uploader(setup, start);
+    const uploader = new Uploader(setup, start.timeline);
     this.term = replica.status().raft.term;
     this.#setup = { ...setup, uploader };
     this.inventory = new Inventory(destination.store, uploader.directory, setup.shard === 0);
+    this.timeline = start.timeline.id;
+    this.tenure = new Tenure(this.#setup, start);
+    this.neighbors = new Neighbors(setup);
+    this.#beganAtMs = setup.runtime.monotonicMs();
     this.#log = new LogArchiver(this.#setup, start, {
+      writer: this.tenure.writer,
+      verify: () => this.tenure.check("markers"),
       isLeader: () => !this.#hasEnded,
       onGap,
       // The listing finds a former shard's periods, and a checkpoint gives all a common time.
@@ -69,6 +100,7 @@ export class Leadership {
       full: new Task(setup, "the full backup", options.checkpointMs),
       list: new Task(setup, "listing the archive", options.checkpointMs / 4),
       delete: new Task(setup, "deleting old backups", options.scanMs),
+      resume: new Task(setup, "ending the demotion", options.intervalMs),
       checkpoint: new Task(setup, "the archive's checkpoint", options.intervalMs),
     };
   }
@@ -78,11 +110,6 @@ export class Leadership {
     this.#hasEnded = true;
   }
 
-  /** Whether a standby has taken over, as of the last listing. */
-  isFenced(): boolean {
-    return this.inventory.catalog?.markers.some(({ type }) => type === "promoted") ?? false;
-  }
-
   requestFull(): void {
     this.#full.requests += 1;
   }
@@ -90,7 +117,13 @@ export class Leadership {
   /** Uploads what is applied, but doesn't wait for a bucket that is failing or slow. */
   async flush(waitMs: number): Promise<void> {
     if (this.#tasks.log.problem !== null) return;
-    await Promise.race([this.#log.flush().catch(tolerate), sleep(this.#setup.runtime, waitMs)]);
+    const { runtime } = this.#setup;
+    const endMs = runtime.monotonicMs() + waitMs;
+    const isAcquiring = (): boolean => !this.tenure.isConfirmed && this.#tasks.log.isRunning;
+    while (isAcquiring() && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
+    if (!this.tenure.isConfirmed) return;
+    const leftMs = Math.max(0, endMs - runtime.monotonicMs());
+    await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
 
   tick(archive: ArchiveState): void {
@@ -102,33 +135,39 @@ export class Leadership {
       size,
       growth: this.#logBytes.growth + Math.max(0, size - this.#logBytes.size),
     };
-    if (replica.status().state.appliedIndex > this.#log.index || log.problem !== null)
-      log.runAfter(this.#logBytes.growth >= options.objectBytes ? 0 : options.intervalMs, () =>
-        this.#uploadLog(),
-      );
+    const { isVerified, isConfirmed } = this.tenure;
+    const isCanceling = archive.cancellation !== this.#log.cancellation;
+    const isUploadDue = !isConfirmed || isCanceling || this.#logBytes.growth >= options.objectBytes;
+    const hasBacklog = replica.status().state.appliedIndex > this.#log.index;
+    if (hasBacklog || !isConfirmed || log.problem !== null)
+      log.runAfter(isUploadDue ? 0 : options.intervalMs, () => this.#uploadLog());
+    if (archive.cancellation !== "" && !isCanceling)
+      this.#tasks.resume.runAfter(0, () => this.#resume(archive.cancellation));
     const hasNewKey = keysInUse(this.#setup).some(
       (id) => !archive.keys.some((one) => one.id === id && one.until === null),
     );
     const isLarge = this.#bytesSinceCheckpoint >= OBJECTS_PER_CHECKPOINT * options.objectBytes;
     const isUrgent = hasNewKey || isLarge || this.#isCheckpointDue;
-    checkpoint.runAfter(isUrgent ? 0 : options.checkpointMs, () => this.#checkpoint(archive));
+    // The first checkpoint releases the writes that the members hold (write-hold.ts).
+    const hasFailed = log.problem !== null && !CLUSTER_ERRORS.includes(log.problem.code);
+    if (isVerified || hasFailed || runtime.monotonicMs() - this.#beganAtMs >= CHECK_MS_MAX)
+      checkpoint.runAfter(isUrgent ? 0 : options.checkpointMs, () => this.#checkpoint(archive));
+    if (!isVerified) return;
     list.runAfter(runtime.monotonicMs() >= this.#scanDueAtMs ? 0 : options.checkpointMs, () =>
       this.#list(),
     );
-    if (log.problem === null && this.#isFullDue())
+    if (isConfirmed && log.problem === null && this.#isFullDue())
       full.runAfter(0, () => this.#uploadFull(archive));
     if (this.#retention !== null) this.#tasks.delete.runAfter(0, () => this.#deleteObsolete());
   }
 
-  status(): Omit<
-    ShardBackupStatus,
-    "shard" | "clusterId" | "isEnabled" | "demotedAt" | "revision" | "keysNeeded" | "hasKeyRecovery"
-  > {
+  status(): LeadershipStatus {
     const { replica, storage } = this.#setup;
     const { catalog, coverage } = this.inventory;
     const { firstIndex, lastIndex } = replica.status().raft;
     const { stateBytes, logShare = 0 } = storage.stats();
     const { bytes, requests } = this.#full;
+    const { isVerified, fenceProblem } = this.tenure;
     const totalBytes = Math.max(bytes, Math.floor(coverage.fulls.at(-1)?.bytes ?? stateBytes));
     return {
       isListed: catalog !== null,
@@ -137,8 +176,8 @@ export class Leadership {
       logShare:
         logShare *
         Math.min(1, (lastIndex - this.#log.index) / Math.max(1, lastIndex - firstIndex + 1)),
-      isRestorable: this.inventory.reaches(this.#log.index),
-      periods: this.inventory.periods().slice(-REPORTED_MAX),
+      isRestorable: isVerified && this.inventory.reaches(this.#log.index),
+      periods: isVerified ? this.inventory.periods().slice(-REPORTED_MAX) : [],
       fullBackups: coverage.fulls
         .slice(-REPORTED_MAX)
         .map((one) => ({ revision: one.revision, timeMs: one.timeMs, bytes: one.bytes })),
@@ -147,19 +186,34 @@ export class Leadership {
       lastTest: lastTestOf(catalog?.markers ?? []),
       problems: (["log", "full", "list", "delete"] as const).flatMap((task) => {
         const { scheduleProblem } = this.#setup.destination;
-        const problem = this.#tasks[task].problem ?? (task === "full" ? scheduleProblem : null);
-        return problem ? [{ task, ...problem }] : [];
+        const others = { log: null, full: scheduleProblem, list: fenceProblem, delete: null };
+        const problem = this.#tasks[task].problem ?? others[task];
+        return problem ? [{ task, code: problem.code, message: problem.message }] : [];
       }),
     };
   }
 
-  #uploadLog(): Promise<void> {
+  async #uploadLog(): Promise<void> {
     this.#logBytes.growth = 0;
-    return this.#log.flush();
+    try {
+      if (!this.tenure.isConfirmed) await this.tenure.acquire();
+      await this.#log.flush();
+    } catch (error) {
+      // A branch isn't a failure. Another Leadership takes over at the next tick.
+      const { archive } = this.#setup.replica.status().state.settings;
+      if (archive?.timeline.id === this.timeline) throw error;
+      tolerate(error);
+    }
   }
 
-  #propose(step: ArchiveStep): Promise<unknown> {
-    return this.#setup.replica.propose({ type: "archive", step }, PROPOSAL_MS);
+  /**
+   * The archive no longer ends with the demotion. A standby that has fenced the timeline since
+   * sees that, and one that did so before is seen here (read/promotion.ts).
+   */
+  async #resume(cancellation: string): Promise<void> {
+    await this.tenure.check("lineage");
+    if (this.tenure.fenceProblem !== null) throw this.tenure.fenceProblem;
+    await propose(this.#setup, { type: "resume", cancellation });
   }
 
   /** It also gives an idle store an entry, which proves that nothing has changed until then. */
@@ -172,8 +226,9 @@ export class Leadership {
       oldestIndex: this.#oldestIndex,
     });
     const inheritedKeys = this.inventory.hasOtherTimelines ? before.inheritedKeys : [];
-    const state = { ...before, index: this.#log.index, ...this.#log.point, keys, inheritedKeys };
-    return this.#propose({ type: "checkpoint", term: this.term, state });
+    const progress = { index: this.#log.index, ...this.#log.point, keys, inheritedKeys };
+    const { term, timeline } = this;
+    return propose(this.#setup, { type: "checkpoint", term, timeline, progress });
   }
 
   #nextFullMs(): number | null {
@@ -186,7 +241,7 @@ export class Leadership {
 
   #isFullDue(): boolean {
     const { catalog, coverage } = this.inventory;
-    if (catalog === null || this.#tasks.list.problem?.code === "ARCHIVE_FORKED") return false;
+    if (catalog === null) return false;
     const { runtime, options } = this.#setup;
     return (
       this.#full.requests > 0 ||
@@ -224,17 +279,24 @@ export class Leadership {
   }
 
   #checkLeader(): void {
-    if (this.#hasEnded) throw new ArchiveError("NO_LEADER", "this node is no longer the leader");
+    if (this.#hasEnded || !this.tenure.isVerified)
+      throw new ArchiveError("NO_LEADER", "this node is no longer the leader");
   }
 
   async #list(): Promise<void> {
     const { runtime, options } = this.#setup;
+    const { tenure, inventory, neighbors } = this;
     const isDue = runtime.monotonicMs() >= this.#scanDueAtMs || this.#tasks.list.problem !== null;
-    if (isDue || (await this.inventory.haveMarkersChanged())) {
+    if (!isDue) await tenure.check("lineage");
+    // A leader's own claim changes nothing that a listing would show.
+    const namesOf = (markers: readonly Marker[] = []): string =>
+      JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));
+    if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
       this.#scanDueAtMs = runtime.monotonicMs() + options.scanMs;
+      neighbors.forget();
       await this.#scan();
     }
-    await this.#obeyPromotion();
+    await neighbors.update(tenure.timelines);
   }
 
   async #scan(): Promise<void> {
@@ -246,10 +308,7 @@ export class Leadership {
     uploader.recheck();
     await replica.readBarrier(PROPOSAL_MS);
     this.#checkLeader();
-    if (lastIndexOf(catalog) > replica.status().state.appliedIndex) {
-      const why = "the archive is ahead of this cluster, so its volumes were cloned or rolled back";
-      throw new ArchiveError("ARCHIVE_FORKED", `${why}: give this cluster another backup.url`);
-    }
+    await this.tenure.check(catalog);
     const timeMs = runtime.wallMs();
     const isHome = this.#setup.shard === 0;
     const plan = planRetention({ ...catalog, partIds, isHome }, options, timeMs);
@@ -258,17 +317,6 @@ export class Leadership {
     await expire(destination.store, catalog, { ...plan, timeMs });
     this.#oldestIndex = plan.oldestIndex;
     this.#retention = { catalog, plan };
-  }
-
-  /** A standby has taken over. Only someone with an encryption key can make this marker. */
-  async #obeyPromotion(): Promise<void> {
-    const { destination, uploader, replica, log } = this.#setup;
-    const marker = this.inventory.catalog?.markers.findLast(({ type }) => type === "promoted");
-    if (marker === undefined || replica.status().state.settings.demotedAt !== undefined) return;
-    const path = markerPath(uploader.directory, marker);
-    await readObject(destination, path, { id: "", index: 0 });
-    log.warn({ marker: path }, "a standby was promoted, so this cluster becomes read-only");
-    await this.#propose({ type: "demote" });
   }
 
   async #deleteObsolete(): Promise<void> {

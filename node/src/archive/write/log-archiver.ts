@@ -1,7 +1,8 @@
 /**
  * Uploads applied entries as segments, in order. It reads them from the Raft log, so it holds two
  * segments in memory however long the bucket is down. Applied entries are committed, so an upload
- * by a deposed leader is only a duplicate.
+ * by a deposed leader is only a duplicate. A segment counts as archived once the leader has checked
+ * that the timeline is still its own (tenure.ts).
  */
 import type { RestorePoint } from "@kvcluster/protocol";
 import { ByteWriter } from "../../codec/index.ts";
@@ -12,6 +13,7 @@ import { CatalogReader } from "../catalog.ts";
 import {
   createId,
   directoryOf,
+  inheritedIdOf,
   type LogRange,
   type StateSample,
   samplePath,
@@ -28,14 +30,18 @@ import type { Uploader } from "./uploader.ts";
  */
 const READ_ENTRIES_MAX = 2 * 1024;
 
-/** The entries of a segment, its last index and its latest time. */
+/** The entries of a segment, its last index and term, and its latest time. */
 interface ReadSegment {
   readonly writer: ByteWriter;
   readonly last: number;
+  readonly term: number;
   readonly latestMs: number;
 }
 
 export interface LogEvents {
+  readonly writer: string;
+  /** Throws unless the timeline is still this leader's. */
+  verify(): Promise<unknown>;
   /** Once it's false, a backlog is left to the next leader. */
   isLeader(): boolean;
   onSample(sample: StateSample): void;
@@ -54,6 +60,8 @@ export class LogArchiver {
   /** Entries up to here are archived, or lost. */
   index: number;
   point: RestorePoint;
+  /** The request to end a demotion that the archive ends with; or empty. */
+  cancellation = "";
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #events: LogEvents;
   #queue: Promise<unknown> = Promise.resolve();
@@ -64,6 +72,10 @@ export class LogArchiver {
   readonly #startIndex: number;
   /** The time of the oldest entry that isn't archived. */
   #pendingSinceMs: number | null = null;
+  /** Completes an upload whose check has failed, so that the segment isn't uploaded again. */
+  #unverified: (() => void) | null = null;
+  /** The latest known state of this leader's term. A writer never uploads a later term. */
+  #own: StateSummary;
 
   constructor(
     setup: EnabledSetup & { readonly uploader: Uploader },
@@ -75,6 +87,7 @@ export class LogArchiver {
     this.index = start.index;
     this.#startIndex = start.index;
     this.point = pointOf(start);
+    this.#own = setup.replica.status().state;
   }
 
   /** Call it at each tick, because it also notes when an entry begins to wait. */
@@ -95,11 +108,17 @@ export class LogArchiver {
   }
 
   get #state(): StateSummary {
-    return this.#setup.replica.status().state;
+    const { state } = this.#setup.replica.status();
+    const timelineOf = ({ settings }: StateSummary) => settings.archive?.timeline.id;
+    const isOwn =
+      state.appliedTerm === this.#own.appliedTerm && timelineOf(state) === timelineOf(this.#own);
+    if (isOwn) this.#own = state;
+    return this.#own;
   }
 
   async #flush(): Promise<void> {
-    const { raft, state } = this.#setup.replica.status();
+    if (this.#unverified !== null) await this.#verify();
+    const [{ raft }, state] = [this.#setup.replica.status(), this.#state];
     const hasMore = raft.lastIndex > state.appliedIndex;
     const goal = { ...state, openMs: hasMore ? 0 : Math.floor(this.#setup.runtime.wallMs()) };
     await this.#sampleState(goal);
@@ -115,14 +134,16 @@ export class LogArchiver {
   }
 
   /** Lets a restore of another shard learn this one's ranges without replaying it. */
-  async #sampleState({
-    settings: { sharding },
-    appliedIndex: index,
-    revision,
-  }: StateSummary): Promise<void> {
+  async #sampleState(state: StateSummary): Promise<void> {
+    const { settings, appliedIndex: index, revision } = state;
+    const { sharding } = settings;
     if (sharding === undefined || fingerprintOf(sharding) === this.#fingerprint) return;
     const { uploader, runtime } = this.#setup;
-    const shards = sharding.map.shards.slice(1).map(({ clusterId }) => directoryOf(clusterId));
+    const shards = sharding.map.shards.slice(1).map(({ clusterId }) => {
+      const { timeline, inheritedShards = [] } = settings.archive ?? {};
+      const isInherited = timeline !== undefined && inheritedShards.includes(clusterId);
+      return directoryOf(isInherited ? inheritedIdOf(timeline.id, clusterId) : clusterId);
+    });
     const sample = {
       index,
       revision,
@@ -135,7 +156,7 @@ export class LogArchiver {
     this.#events.onSample(sample);
   }
 
-  async #uploadSegment({ writer, last, latestMs }: ReadSegment, goal: Goal): Promise<void> {
+  async #uploadSegment({ writer, last, term, latestMs }: ReadSegment, goal: Goal): Promise<void> {
     const { uploader, runtime } = this.#setup;
     // The state is known only at the goal.
     const state = last === goal.appliedIndex ? goal : null;
@@ -145,20 +166,29 @@ export class LogArchiver {
       revision: (state ?? this.point).revision,
       timeMs: latestMs > 0 ? closedMs : this.point.timeMs,
     };
-    const range = {
-      first: this.index + 1,
-      last,
-      ...point,
-      demotedAt: state?.settings.demotedAt ?? 0,
-    };
+    const cancellation = state?.settings.archive?.cancellation ?? "";
+    const demotedAt = cancellation === "" ? (state?.settings.demotedAt ?? 0) : 0;
+    const range = { first: this.index + 1, last, term, ...point, demotedAt };
     const id = createId(runtime.wallMs(), () => runtime.random());
     const plain = finishSegment(writer, state && state.hash >>> 0);
-    await uploader.put(segmentPath(uploader.directory, { ...range, id }), plain);
-    this.index = last;
-    this.point = point;
-    this.#isInGap = false;
-    this.#pendingSinceMs = last < this.#state.appliedIndex ? latestMs || null : null;
-    this.#events.onSegment(range, plain.length);
+    const segment = { ...range, writer: this.#events.writer, id };
+    await uploader.put(segmentPath(uploader.directory, segment), plain);
+    const bytes = plain.length;
+    this.#unverified = () => {
+      this.index = last;
+      this.point = point;
+      this.cancellation = cancellation;
+      this.#isInGap = false;
+      this.#pendingSinceMs = last < this.#state.appliedIndex ? latestMs || null : null;
+      this.#events.onSegment(range, bytes);
+    };
+    await this.#verify();
+  }
+
+  async #verify(): Promise<void> {
+    await this.#events.verify();
+    this.#unverified?.();
+    this.#unverified = null;
   }
 
   /** The log lacks the next entry. That is no gap if another leader has archived it. */
@@ -187,7 +217,7 @@ export class LogArchiver {
       options: { objectBytes },
     } = this.#setup;
     let writer = new ByteWriter();
-    let [last, latestMs] = [after, 0];
+    let [last, term, latestMs] = [after, 0, 0];
     // A further read isn't worth a turn if the segment is almost full.
     while (last < goalIndex && writer.length < objectBytes * 0.75) {
       const to = toLogIndex(Math.min(goalIndex, last + READ_ENTRIES_MAX));
@@ -199,6 +229,7 @@ export class LogArchiver {
       if (isLarge) writer = new ByteWriter(Math.ceil(objectBytes * 1.125));
       for (const entry of entries) {
         writeEntry(writer, entry);
+        term = entry.term;
         const timeMs = timeOf(entry);
         if (latestMs === 0 && timeMs > 0)
           this.#pendingSinceMs = Math.min(timeMs, this.#pendingSinceMs ?? timeMs);
@@ -206,6 +237,6 @@ export class LogArchiver {
       }
       last += entries.length;
     }
-    return { writer, last, latestMs };
+    return { writer, last, term, latestMs };
   }
 }

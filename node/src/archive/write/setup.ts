@@ -1,9 +1,11 @@
 /** The dependencies and settings of the archiver. */
+import type { StoreName } from "@kvcluster/protocol";
+import type { Timeline } from "../../kv/index.ts";
 import type { ReplicaService, Runtime, SealingKeys, Storage } from "../../replica/index.ts";
 import type { Archive, RecoverableKey } from "../ports.ts";
 import type { RetentionPolicy } from "../retention.ts";
 
-export interface ArchiverOptions extends RetentionPolicy {
+export interface ArchiverOptions extends RetentionPolicy, StoreName {
   /** Time between two segments. */
   readonly intervalMs: number;
   /** A segment or a part ends once it has this size. */
@@ -25,10 +27,24 @@ export interface Destination extends Archive {
   readonly scheduleProblem?: { readonly code: string; readonly message: string };
 }
 
+/** What the leader of shard 0 reports to the other shards, which follow its timeline. */
+export interface HomeTimeline {
+  readonly timeline: Timeline;
+  readonly inheritedShards: readonly string[];
+  readonly isReplaced: boolean;
+  /** Whether it has claimed the timeline, and can upload. */
+  readonly isConfirmed: boolean;
+}
+
 export interface ArchiverSetup {
   readonly clusterId: string;
   /** 0 in an unsharded store. */
   readonly shard: number;
+  /**
+   * Sends an action to the leader of shard 0. Left out, or resolving to null: this shard isn't a
+   * further shard of a store. @throws ReplicaError
+   */
+  askHome?(action: "timeline" | "branch"): Promise<{ readonly home: HomeTimeline | null } | null>;
   readonly options: ArchiverOptions;
   /** null: backups are off. */
   readonly destination: Destination | null;

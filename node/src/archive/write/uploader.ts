@@ -1,7 +1,8 @@
 /** Encrypts and stores a shard's objects, but none before its timeline and its keys are stored. */
-import { listNames } from "../catalog.ts";
-import { directoryOf, TIMELINES, type Timeline, timelineName } from "../names.ts";
+import type { Timeline } from "../../kv/index.ts";
+import { directoryOf, TIMELINES, timelineName } from "../names.ts";
 import { NO_BYTES } from "../objects.ts";
+import { listTimelines } from "../read/timelines.ts";
 import type { EnabledSetup } from "./setup.ts";
 
 export class Uploader {
@@ -14,7 +15,7 @@ export class Uploader {
   constructor(setup: EnabledSetup, timeline: Timeline) {
     this.#setup = setup;
     this.#timeline = timeline;
-    this.directory = directoryOf(setup.clusterId);
+    this.directory = directoryOf(timeline.id);
   }
 
   /** Checks again before the next object, in case that someone has deleted a key. */
@@ -27,7 +28,13 @@ export class Uploader {
     const { destination } = this.#setup;
     // First, so that the keys below include the one that it uses.
     const sealed = destination.cipher.seal(path, plain);
-    const names = destination
+    await this.prepare();
+    await destination.store.put(path, sealed);
+  }
+
+  /** Stores the timeline and the keys, unless they are known to be there. @throws ArchiveError */
+  async prepare(): Promise<void> {
+    const names = this.#setup.destination
       .recoverableKeys()
       .map(({ name }) => name)
       .join();
@@ -36,7 +43,6 @@ export class Uploader {
       this.recheck();
       throw error;
     });
-    await destination.store.put(path, sealed);
   }
 
   /** A node can't check its keys' copies for damage, or for a KMS key that is being retired. */
@@ -47,12 +53,17 @@ export class Uploader {
   }
 
   async #prepare(): Promise<void> {
-    const { destination, shard, clusterId } = this.#setup;
+    const { destination, shard, options, replica } = this.#setup;
     const { store } = destination;
     const keys = destination.recoverableKeys();
-    const timelines = await listNames(store, TIMELINES, timelineName);
-    if (shard === 0 && !timelines.some((one) => one.clusterId === clusterId))
-      await store.put(`${TIMELINES}/${timelineName.write(this.#timeline)}`, NO_BYTES);
+    const { id } = this.#timeline;
+    if (shard === 0 && !(await listTimelines(store)).some((one) => one.id === id)) {
+      // The claim may have raised its first revision.
+      const latest = replica.status().state.settings.archive?.timeline;
+      const { name, namespace } = options;
+      const timeline = { ...(latest?.id === id ? latest : this.#timeline), name, namespace };
+      await store.put(`${TIMELINES}/${timelineName.write(timeline)}`, NO_BYTES);
+    }
     const { objects } = await store.list(`${this.directory}/keys`);
     for (const key of keys.filter(({ name }) => !objects.some((one) => one.name === name)))
       await store.put(`${this.directory}/keys/${key.name}`, await key.encrypt());

@@ -46,7 +46,7 @@ async function withShards<T>(
     for (const { shard, state } of shards) await buildShard(state, shard, selection.target);
     return await use(
       shards.map(({ shard, state }) => ({ ...shard, ...state.built })),
-      selection.store.clusterId,
+      selection.store.id,
     );
   } finally {
     for (const { state } of shards) await state.close();

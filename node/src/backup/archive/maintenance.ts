@@ -66,9 +66,7 @@ export async function pruneTimeline(
   const { store } = reader;
   const timelines = new Timelines(store);
   const pruned = await timelines.select(reader.timeline, reader.target);
-  const others = (await timelines.readAll()).filter(
-    ({ clusterId }) => clusterId !== pruned.clusterId,
-  );
+  const others = (await timelines.readAll()).filter(({ id }) => id !== pruned.id);
   const isReplaced = others.some((one) => one.periods.length > 0 && endMsOf(one) > endMsOf(pruned));
   if (
     !flags.isForced &&
@@ -78,10 +76,10 @@ export async function pruneTimeline(
     const why = "has the newest backups, or its cluster may still be running";
     throw new ArchiveError(
       "TIMELINE_IN_USE",
-      `timeline ${pruned.clusterId} ${why}: add --force to delete it`,
+      `timeline ${pruned.id} ${why}: add --force to delete it`,
     );
   }
-  // After a recovery of shard 0, the other shards belong to two timelines.
+  // A recovered shard 0 may not have known every shard, which then belongs to both timelines.
   const directories = [...pruned.catalogs.keys()]
     .filter((one) => !others.some(({ catalogs }) => catalogs.has(one)))
     .reverse();
@@ -105,6 +103,7 @@ export async function pruneTimeline(
     };
     await Promise.all(Array.from({ length: CONCURRENT_DELETES }, work));
   }
-  await store.delete(`${TIMELINES}/${timelineName.write(pruned)}`);
+  for (const { name } of (await store.list(TIMELINES)).objects)
+    if (timelineName.read(name)?.id === pruned.id) await store.delete(`${TIMELINES}/${name}`);
   return totals;
 }

@@ -1,24 +1,21 @@
 /** Decides once what all shards restore, and promotes a standby. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RestorePlan } from "@kvcluster/protocol";
+import type { RestorePlan, StoreName } from "@kvcluster/protocol";
 import {
   ArchiveError,
-  type Catalog,
+  type Branch,
   compareTo,
-  endsInGap,
+  decide,
   fullPath,
-  isDemoted,
-  listSegments,
-  markerPath,
-  NO_BYTES,
+  listTimelines,
   notRestorable,
-  pinTarget,
+  openLastSegment,
+  promote,
   readObject,
-  segmentPath,
   Timelines,
 } from "../../archive/index.ts";
 import { fromBound } from "../../kv/index.ts";
-import { type Reader, type Selection, scratchLayout, select } from "./reader.ts";
+import { type Reader, scratchLayout } from "./reader.ts";
 
 /** How often a standby lists the archive. */
 export const POLL_MS = 2000;
@@ -27,7 +24,7 @@ const PREFIX_BYTES_MAX = 2048;
 
 /** Whether a cluster may start blank. @throws ArchiveError ARCHIVE_DAMAGED */
 export async function isEmpty({ store }: Reader): Promise<boolean> {
-  if ((await new Timelines(store).list()).length > 0) return false;
+  if ((await listTimelines(store)).length > 0) return false;
   for (const name of (await store.list("")).directories.filter((one) => /^[\da-f]{8}$/.test(one))) {
     if ((await store.list(`${name}/full`)).objects.length === 0) continue;
     const what = `${name} has backups, but the objects in timelines/ are missing`;
@@ -36,9 +33,31 @@ export async function isEmpty({ store }: Reader): Promise<boolean> {
   return true;
 }
 
+/**
+ * @param resuming the store that is starting without its data, if nobody has asked for a restore
+ * @throws ArchiveError
+ */
+export async function planRestore(
+  reader: Reader,
+  resuming: StoreName | null = null,
+): Promise<RestorePlan> {
+  const { timeline, target } = reader;
+  const history = await new Timelines(reader.store).readAll();
+  const decision = decide(history, {
+    type: "restore",
+    timeline,
+    target,
+    resuming,
+    nowMs: Date.now(),
+  });
+  if (decision.type === "reject") throw decision.error;
+  const plan = await planBranch(reader, decision);
+  return decision.type === "demote" ? { ...plan, readOnlyReason: decision.reason } : plan;
+}
+
 /** Also checks the keys of the full backups and the last segments. @throws ArchiveError */
-export async function planRestore(reader: Reader, selection?: Selection): Promise<RestorePlan> {
-  const { store, target } = selection ?? (await select(reader));
+async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> {
+  const { store, target, firstRevision } = branch;
   const latest = store.periods.at(-1)?.to;
   if (latest === undefined) throw notRestorable([], target);
   const shards = await scratchLayout(reader, { store, target });
@@ -54,11 +73,12 @@ export async function planRestore(reader: Reader, selection?: Selection): Promis
   );
   const fits = Buffer.byteLength(JSON.stringify(prefixes)) <= PREFIX_BYTES_MAX;
   return {
-    timeline: store.clusterId,
+    timeline: store.id,
     target,
     shards: shards.length,
     prefixes: fits ? prefixes : null,
     plannedAtMs: Date.now(),
+    firstRevision,
     latest,
   };
 }
@@ -68,51 +88,23 @@ function ignoreDamage(error: unknown): void {
   if (!(error instanceof ArchiveError && error.code === "ARCHIVE_DAMAGED")) throw error;
 }
 
-/** A planned promotion waits until the primary's demotion is archived, however long it takes. */
+/** See `promote`. @param standby its ID, which is the same in each attempt */
 export async function planPromotion(
   reader: Reader,
-  mode: "planned" | "forced",
+  request: { readonly isForced: boolean; readonly standby: string },
 ): Promise<RestorePlan> {
-  const timelines = new Timelines(reader.store);
-  const latest = { type: "latest" } as const;
-  let store = await timelines.select(reader.timeline, latest);
-  while (mode === "planned" && !isDemoted(store)) {
-    reader.onProgress({
-      stage: "waiting for `kv demote` on the primary",
-      unit: "entries",
-      done: 0,
-      total: 0,
-    });
-    await sleep(POLL_MS);
-    store = await timelines.read(store);
-  }
-  const revision = store.periods.at(-1)?.to.revision ?? 0;
-  const target = pinTarget(store, endsInGap(store) ? { type: "revision", revision } : latest);
-  const plan = await planRestore(reader, { store, target });
-  let fenceError = "";
-  for (const catalog of store.shards) {
-    await fence(reader, catalog).catch((error: unknown) => {
-      if (!(error instanceof ArchiveError)) throw error;
-      fenceError = `${error.code}: ${error.message}`.slice(0, 500);
-    });
-  }
-  const lostMsMax = isDemoted(store) ? 0 : Math.max(1, plan.plannedAtMs - plan.latest.timeMs);
+  const { isLossless, fenceError, ...branch } = await promote({
+    ...request,
+    archive: reader,
+    timeline: reader.timeline,
+    nowMs: Date.now,
+    check: (candidate) => planBranch(reader, candidate),
+    wait: (awaited) => {
+      reader.onProgress({ stage: `waiting for ${awaited}`, unit: "entries", done: 0, total: 0 });
+      return sleep(POLL_MS);
+    },
+  });
+  const plan = await planBranch(reader, branch);
+  const lostMsMax = isLossless ? 0 : Math.max(1, plan.plannedAtMs - plan.latest.timeMs);
   return { ...plan, promotion: { lostMsMax, fenceError } };
-}
-
-async function openLastSegment(reader: Reader, catalog: Catalog): Promise<void> {
-  const { directory, ranges } = catalog;
-  const last = ranges.at(-1)?.last ?? 0;
-  for await (const segment of listSegments(reader, catalog, { after: last - 1, last })) {
-    await readObject(reader, segmentPath(directory, segment), { id: segment.id, index: last });
-    return;
-  }
-  throw new ArchiveError("ARCHIVE_DAMAGED", `${directory} has no segment`);
-}
-
-/** Writes the marker at which the old leader demotes its shard, with the key that it used last. */
-async function fence(reader: Reader, catalog: Catalog): Promise<void> {
-  await openLastSegment(reader, catalog);
-  const path = markerPath(catalog.directory, { type: "promoted", timeMs: Date.now() });
-  await reader.store.put(path, reader.cipher.seal(path, NO_BYTES));
 }

@@ -59,7 +59,7 @@ export async function testRestore(reader: Reader): Promise<object> {
   });
   const passed = outcome("");
   return {
-    timeline: store.clusterId,
+    timeline: store.id,
     revision: Math.max(...shards.map(({ revision }) => revision)),
     shards: shards.length,
     keys: shards.reduce((sum, { keys }) => sum + keys, 0),

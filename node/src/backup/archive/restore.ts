@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
-import { ArchiveError, directoryOf } from "../../archive/index.ts";
+import { ArchiveError, directoryOf, inheritedIdOf } from "../../archive/index.ts";
 import type { Config } from "../../config/index.ts";
 import { type KeyRing, KeyUse, keyOf, ValueCipher } from "../../crypto/index.ts";
 import { isSameKey, type ShardMember } from "../../kv/index.ts";
@@ -48,12 +48,13 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
       try {
         const plan = await obtainPlan(reader, request, state);
         const sharding = await buildPlanned(reader, { ...request, plan }, state);
-        // As for a backup file: the time in microseconds is ahead of every revision so far.
-        firstRevision = Math.max(plan.plannedAtMs * 1000, plan.latest.revision + 2 ** 32);
+        firstRevision = plan.firstRevision;
         restoredRevision = state.built.machine.summary.revision;
         ring = await loadRing();
         await adoptRing(reader, state, ring);
-        return { engine: state.built.engine, sharding };
+        const origin = plan.promotion === undefined ? "restore" : "promotion";
+        const isReadOnly = plan.readOnlyReason !== undefined;
+        return { engine: state.built.engine, sharding, origin, isReadOnly };
       } catch (error) {
         await state.close();
         throw error;
@@ -84,6 +85,7 @@ async function obtainPlan(
   if (standby !== null) return parsePlan(await follow(reader, { ...standby, shard }, state));
   if (plan !== null) return plan;
   const own = await planRestore(reader);
+  if (own.readOnlyReason) reader.warn(`the new cluster is read-only: ${own.readOnlyReason}`);
   if (own.shards === 1) return own;
   throw new ArchiveError(
     "PLAN_REQUIRED",
@@ -123,7 +125,8 @@ async function buildPlanned(
     plan.latest.revision,
   );
   // The same plan gives the same IDs, and two clusters with one ID would fork its archive.
-  const directory = directoryOf(chosen?.map.shards[shard]?.clusterId ?? "");
+  const [home = "", id = ""] = [0, shard].map((at) => chosen?.map.shards[at]?.clusterId);
+  const directory = directoryOf(shard === 0 ? home : inheritedIdOf(home, id));
   if ((await reader.store.list(directory)).directories.length === 0) return chosen;
   throw new ArchiveError("PLAN_REQUIRED", "a store has already run from this plan: plan again");
 }
@@ -154,7 +157,8 @@ export function parsePlan(text: string): RestorePlan {
     const plan: RestorePlan = JSON.parse(text);
     const numbers = [
       plan.shards,
-      plan.plannedAtMs * 1000,
+      plan.plannedAtMs,
+      plan.firstRevision,
       plan.latest.revision,
       plan.timeline.length,
       plan.target.type.length,

@@ -1,7 +1,7 @@
 /** Keeps a state at the latest revision that all shards have archived, until a plan arrives. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RestorePoint, RestoreTarget } from "@kvcluster/protocol";
+import { describeTimeline, type RestorePoint, type RestoreTarget } from "@kvcluster/protocol";
 import {
   ArchiveError,
   DamageError,
@@ -11,6 +11,7 @@ import {
   Timelines,
 } from "../../archive/index.ts";
 import { CryptoError } from "../../crypto/index.ts";
+import { codeOf } from "../../shards/index.ts";
 import type { ArchivedState } from "../../storage/index.ts";
 import { markDamage } from "./markers.ts";
 import { POLL_MS } from "./plan.ts";
@@ -53,7 +54,7 @@ export async function follow(
     try {
       store =
         store === null || problem !== null || poll % POLLS_PER_SELECTION === 0
-          ? await timelines.select(reader.timeline, LATEST)
+          ? await selectAgain(reader, timelines, store)
           : await timelines.read(store);
       writeStatus(statusFile, await catchUp(state, store, shard));
       problem = null;
@@ -71,6 +72,22 @@ export async function follow(
       // The primary responds with a full backup.
       if (error instanceof DamageError) await markDamage(reader, error);
     }
+  }
+}
+
+/** A copy that begins to write to the same archive, as in a drill, doesn't stop the standby. */
+async function selectAgain(
+  reader: Reader,
+  timelines: Timelines,
+  current: StoreCatalog | null,
+): Promise<StoreCatalog> {
+  try {
+    return await timelines.select(reader.timeline, LATEST);
+  } catch (error) {
+    if (current === null || codeOf(error) !== "TIMELINE_AMBIGUOUS") throw error;
+    const what = `the archive has a second history; following ${describeTimeline(current)}`;
+    reader.warn(`${what}. A promotion has to name its timeline`);
+    return await timelines.read(current);
   }
 }
 

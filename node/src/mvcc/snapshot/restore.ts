@@ -2,12 +2,14 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
+  type ClusterSettings,
   decodeRecord,
   EVENT_BLOCK_FORMAT,
   eventKey,
   type Revision,
   type ShardState,
   TAG_KEY,
+  type TimelineOrigin,
   valueKey,
 } from "../../kv/index.ts";
 import { type Configuration, encodeConfiguration } from "../../raft/index.ts";
@@ -70,8 +72,10 @@ export interface NewCluster {
   readonly revision: Revision;
   /** Replaces the shard's state. */
   readonly sharding?: ShardState | undefined;
-  /** Otherwise, the copy of a demoted store accepts writes. */
-  readonly keepsDemotion?: boolean;
+  /** Only a `recovery` keeps a demotion. The default is `snapshot`. */
+  readonly origin?: TimelineOrigin;
+  /** The new cluster begins demoted. */
+  readonly isReadOnly?: boolean;
 }
 
 /**
@@ -82,7 +86,7 @@ export interface NewCluster {
  */
 export function forceNewCluster(
   engine: Engine,
-  { configuration, revision, sharding, keepsDemotion }: NewCluster,
+  { configuration, revision, sharding, ...source }: NewCluster,
 ): StateSummary {
   const [row] = engine.getMany([STATS_KEY]);
   if (row === undefined) throw corrupt(engine.path, "the state is missing");
@@ -91,12 +95,8 @@ export function forceNewCluster(
   const batch = engine.createBatch();
   const window = { revision, compactRevision: revision, retainedRevision: revision };
   const { settings } = StateMachine.open(engine).summary;
-  const { demotedAt, ...promoted } = settings;
-  if (sharding !== undefined || demotedAt !== undefined)
-    batch.put(
-      SETTINGS_KEY,
-      encodeSettings({ ...(keepsDemotion ? settings : promoted), ...(sharding && { sharding }) }),
-    );
+  const inherited = inheritSettings(settings, { ...source, revision }, stats.revision);
+  batch.put(SETTINGS_KEY, encodeSettings({ ...inherited, ...(sharding && { sharding }) }));
   if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
@@ -104,4 +104,20 @@ export function forceNewCluster(
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   engine.write(batch, { sync: true });
   return StateMachine.open(engine).summary;
+}
+
+function inheritSettings(
+  { demotedAt, archive, ...settings }: ClusterSettings,
+  { origin = "snapshot", isReadOnly, revision }: Omit<NewCluster, "configuration">,
+  parentRevision: number,
+): ClusterSettings {
+  const isSameStore = origin === "recovery";
+  const isDemoted = isReadOnly === true || (isSameStore && demotedAt !== undefined);
+  const isReplaced = isSameStore && archive?.isReplaced === true;
+  const restored = { origin, parentRevision };
+  return {
+    ...settings,
+    ...(archive && { archive: { ...archive, isReplaced, cancellation: "", restored } }),
+    ...(isDemoted && { demotedAt: revision }),
+  };
 }

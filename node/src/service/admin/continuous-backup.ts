@@ -1,5 +1,9 @@
 /** Administration of continuous backups. Any node passes a request on to each shard's leader. */
-import { type BackupStatus, shardBackupStatusSchema } from "@kvcluster/protocol";
+import {
+  type BackupStatus,
+  type ShardBackupStatus,
+  shardBackupStatusSchema,
+} from "@kvcluster/protocol";
 import Type from "typebox";
 import {
   BACKUP_ACTIONS,
@@ -22,6 +26,19 @@ interface Request {
 const noArchiver: BackupPort = () =>
   Promise.reject(new ApiError("BACKUP_DISABLED", "this node has no archiver"));
 
+function whyStillDemoted(shards: readonly ShardBackupStatus[]): string {
+  if (shards.some(({ demotion }) => demotion === "replaced")) {
+    const advice = "delete the archive's markers/promoted-* objects, and promote with --force";
+    return `a standby has taken over. Only if it never served and is gone, ${advice}`;
+  }
+  const problem = shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete");
+  const cause = problem ? ` (${problem.code}: ${problem.message})` : "";
+  const force = "If no standby will take over, promote with --force";
+  return shards.every(({ demotion }) => demotion === "canceling")
+    ? `the store accepts writes once the end of its demotion is archived${cause}. ${force}`
+    : `the end of the demotion can't be archived${cause || " without backup.url"}. ${force}`;
+}
+
 export class ContinuousBackup {
   readonly #gate: Gate;
   readonly #local: BackupPort;
@@ -36,7 +53,13 @@ export class ContinuousBackup {
         Type.Object({ action: Type.Enum([...BACKUP_ACTIONS]), deadlineMs: Type.Number() }),
       ),
       response: Type.Unsafe(
-        Type.Object({ status: shardBackupStatusSchema, memberships: Type.Object({}) }),
+        Type.Object({
+          status: shardBackupStatusSchema,
+          directory: Type.String(),
+          home: Type.Unknown(),
+          otherTimelines: Type.Array(Type.Unknown()),
+          memberships: Type.Object({}),
+        }),
       ),
       respond: (_, { action, deadlineMs }) => local(action, deadlineMs),
     });
@@ -53,10 +76,9 @@ export class ContinuousBackup {
       if (home === undefined)
         throw new ApiError("NOT_BOOTSTRAPPED", "this shard isn't part of a store");
       const status = combineReports(home, others);
-      if (action === "promote" && status.shards.some(({ demotedAt }) => demotedAt !== null)) {
-        const advice = "if it's gone, delete the archive's markers/promoted-* and wait a minute";
-        throw new ApiError("DEMOTED", `a standby has taken over: ${advice}`);
-      }
+      const demoted = status.shards.filter(({ demotion }) => demotion !== "none");
+      if ((action === "promote" || action === "forcePromote") && demoted.length > 0)
+        throw new ApiError("DEMOTED", whyStillDemoted(demoted));
       if (action !== "full" || status.shards.every(({ isEnabled }) => isEnabled)) return status;
       throw new ApiError("BACKUP_DISABLED", "a leader doesn't have the setting backup.url");
     };

@@ -9,6 +9,7 @@ import {
   checkState,
   type Engine,
   forceNewCluster,
+  type NewCluster,
   SnapshotImport,
   StateMachine,
 } from "../../mvcc/index.ts";
@@ -34,7 +35,7 @@ export interface RestoreRequest extends BootstrapRequest {
 }
 
 /** A state that was built from an archive. The restore closes its engine. */
-export interface BuiltState {
+export interface BuiltState extends Pick<NewCluster, "origin" | "isReadOnly"> {
   readonly engine: Engine;
   /** The result of `chooseShard`. */
   readonly sharding: ShardState | undefined;
@@ -106,14 +107,14 @@ async function restoreState(
 ): Promise<RestoredState> {
   if (source.type === "backup") return await fromBackup(path, request, source);
   if (source.type === "member") return await fromMember(path, request, source.member);
-  const { engine, sharding: chosen } = await source.build(path);
+  const { engine, sharding: chosen, ...lineage } = await source.build(path);
   try {
     const { summary } = StateMachine.open(engine);
     // At one revision, a lease may have keys outside the span that shard 0 knows.
     const sharding = chosen
       ? { ...chosen, shardedAt: summary.appliedIndex }
       : restoreOnlyShard(summary.settings.sharding, request);
-    return { state: found(engine, request, { ...summary, sharding }) };
+    return { state: found(engine, request, { ...summary, sharding, lineage }) };
   } finally {
     await engine.close();
   }
@@ -142,7 +143,7 @@ function fromMember(
     const summary = await checkState(engine, request.onValue);
     const sharding = salvageShard(summary, request);
     return {
-      state: found(engine, request, { ...summary, sharding, keepsDemotion: true }),
+      state: found(engine, request, { ...summary, sharding, lineage: { origin: "recovery" } }),
       salvaged,
     };
   });
@@ -163,13 +164,16 @@ function salvageShard(
 function found(
   engine: Engine,
   request: RestoreRequest,
-  old: StateSummary & { readonly sharding: ShardState | undefined; readonly keepsDemotion?: true },
+  old: StateSummary & {
+    readonly sharding: ShardState | undefined;
+    readonly lineage?: Pick<NewCluster, "origin" | "isReadOnly">;
+  },
 ): StateSummary {
   return forceNewCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
     revision: toRevision(request.revisionAfter(old.revision)),
     sharding: old.sharding,
-    keepsDemotion: old.keepsDemotion === true,
+    ...old.lineage,
   });
 }
 

@@ -1,15 +1,15 @@
 /** Continuous backups, and the switch to a standby. Each route covers all shards. */
 import { backupStatusSchema } from "@kvcluster/protocol";
+import Type from "typebox";
 import { jsonResponse, type Route, route } from "../route.ts";
 
 const actions = [
   ["status", "Get the restorable periods, and the state of archiving"],
   ["full", "Start a full backup to the archive"],
   ["demote", "Make the store read-only, so that a standby can take over without loss"],
-  ["promote", "Make a demoted store accept writes again"],
 ] as const;
 
-export const backupRoutes: readonly Route[] = actions.map(([action, summary]) =>
+const simpleRoutes = actions.map(([action, summary]) =>
   route({
     method: action === "status" ? "GET" : "POST",
     url: action === "status" ? "/v1/backup" : `/v1/backup/${action}`,
@@ -20,3 +20,26 @@ export const backupRoutes: readonly Route[] = actions.map(([action, summary]) =>
       jsonResponse(await service.backup.execute(caller, action)),
   }),
 );
+
+const force = Type.Boolean({
+  description:
+    "Don't wait until the end of the demotion is archived. Stop all standbys first: a planned " +
+    "promotion could otherwise succeed without the writes that follow.",
+});
+
+export const backupRoutes: readonly Route[] = [
+  ...simpleRoutes,
+  route({
+    method: "POST",
+    url: "/v1/backup/promote",
+    access: "admin",
+    mutates: true,
+    schema: {
+      summary: "Make a demoted store accept writes again, once that is archived",
+      querystring: { force },
+      response: { 200: backupStatusSchema },
+    },
+    handler: async ({ caller, service, query }) =>
+      jsonResponse(await service.backup.execute(caller, query.force ? "forcePromote" : "promote")),
+  }),
+];

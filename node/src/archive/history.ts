@@ -1,0 +1,438 @@
+/**
+ * Decides what an archive's history is, and what follows from it for a leader, a restore, a
+ * promotion or a recovery. Nothing else draws such conclusions. Pure, and it needs only names.
+ *
+ * - A timeline has one history. A cluster whose log doesn't contain the timeline's end branches.
+ * - A timeline that a standby has taken over stays read-only, and has no second successor.
+ * - A new timeline begins above every archived revision, because revisions are fencing tokens.
+ *
+ * docs/adr/0016-one-history.md has the protocols that rely on it.
+ */
+import {
+  describePoint,
+  describeTimeline,
+  type RestoreTarget,
+  type StoreName,
+  TIMELINE_ACTIVE_MS,
+} from "@kvcluster/protocol";
+import type { ArchiveState, Timeline } from "../kv/index.ts";
+import type { Catalog } from "./catalog.ts";
+import { fencesOf } from "./markers.ts";
+import { directoryOf, type Marker, type Segment, termOfWriter } from "./names.ts";
+import { chainsOf, includes, notRestorable } from "./periods.ts";
+import { ArchiveError } from "./ports.ts";
+import {
+  endMsOf,
+  endsInGap,
+  isDemoted,
+  pinTarget,
+  type StoreCatalog,
+  shardDirectoryOf,
+} from "./store-catalog.ts";
+
+const NAMED_MAX = 10;
+const LATEST = { type: "latest" } as const;
+/** More revisions than a cluster can have written without archiving them. */
+const UNARCHIVED_REVISIONS = 2 ** 32;
+/** A second, in revisions. */
+const CLOCK_MARGIN = 2 ** 20;
+/** Names aren't authenticated. A forged one must not use up the revisions. */
+const CLOCK_ERROR_MS_MAX = 20 * 365 * 86_400_000;
+
+/** All timelines of an archive, oldest first. */
+export type History = readonly StoreCatalog[];
+
+/** The part of a history that a leader needs. It costs a few requests. */
+export interface Tail {
+  readonly timelines: readonly Timeline[];
+  /** Of the leader's own directory. */
+  readonly markers: readonly Marker[];
+  readonly lastSegment: Segment | undefined;
+  /** The highest index in any object that was listed. */
+  readonly lastIndex: number;
+  /** Whether an authentic fence binds the timeline. */
+  readonly isFenced: boolean;
+}
+
+/** A running shard's leader. Its state must be read after the tail was listed. */
+export interface LeaderPosition {
+  readonly type: "leader";
+  readonly archive: ArchiveState;
+  readonly appliedIndex: number;
+  readonly revision: number;
+  readonly isDemoted: boolean;
+  readonly nowMs: number;
+}
+
+export interface RestorePosition {
+  readonly type: "restore";
+  /** null: choose one. */
+  readonly timeline: string | null;
+  readonly target: RestoreTarget;
+  /** Set if nobody has asked for the restore: this store is starting without its data. */
+  readonly resuming: StoreName | null;
+  readonly nowMs: number;
+}
+
+export interface PromotionPosition {
+  readonly type: "promotion";
+  readonly timeline: string | null;
+  /** The ID in this standby's fences. */
+  readonly standby: string;
+  readonly isForced: boolean;
+  readonly nowMs: number;
+}
+
+/** The best surviving member of a shard that has lost its quorum. */
+export interface RecoveryPosition {
+  readonly type: "recovery";
+  readonly clusterId: string;
+  /** `timeline.id` in the survivor's state, or null if it has none. */
+  readonly timeline: string | null;
+  /** The end of its log. */
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  readonly revision: number;
+  readonly nowMs: number;
+}
+
+export interface Rejection {
+  readonly type: "reject";
+  readonly error: ArchiveError;
+}
+
+export type LeaderDecision =
+  /** @property revisionMin 0 unless a new timeline would begin below an earlier one */
+  | { readonly type: "continue"; readonly revisionMin: number }
+  | { readonly type: "branch"; readonly firstRevision: number; readonly reason: string }
+  | { readonly type: "demote"; readonly isReplaced: boolean }
+  | Rejection;
+
+/** Where a new cluster begins. */
+export interface Branch {
+  readonly store: StoreCatalog;
+  /** The same for all shards. */
+  readonly target: RestoreTarget;
+  readonly firstRevision: number;
+}
+
+export type RestoreDecision =
+  | ({ readonly type: "branch" } & Branch)
+  /** Branch, but stay read-only. */
+  | ({ readonly type: "demote"; readonly reason: string } & Branch)
+  | Rejection;
+
+export type PromotionDecision =
+  /** Keep following, until `awaited` happens. */
+  | { readonly type: "continue"; readonly awaited: string }
+  /** It's final only once no shard is `unfenced`. */
+  | ({
+      readonly type: "branch";
+      readonly unfenced: readonly Catalog[];
+      readonly isLossless: boolean;
+    } & Branch)
+  | Rejection;
+
+export interface RecoveryDecision {
+  /** `continue` with the survivor's data, or `branch` from the end of the archive's last chain. */
+  readonly type: "continue" | "branch";
+  /** The shard's latest directory; null if the archive has none. */
+  readonly catalog: Catalog | null;
+  readonly firstRevision: number;
+}
+
+type Position = LeaderPosition | RestorePosition | PromotionPosition | RecoveryPosition;
+type Decision = LeaderDecision | RestoreDecision | PromotionDecision | RecoveryDecision;
+
+export function decide(tail: Tail, position: LeaderPosition): LeaderDecision;
+export function decide(history: History, position: RestorePosition): RestoreDecision;
+export function decide(history: History, position: PromotionPosition): PromotionDecision;
+export function decide(history: History, position: RecoveryPosition): RecoveryDecision;
+export function decide(contents: Tail | History, position: Position): Decision {
+  const isTail = "markers" in contents;
+  try {
+    if (isTail && position.type === "leader") return decideLeader(contents, position);
+    if (!isTail && position.type === "restore") return decideRestore(contents, position);
+    if (!isTail && position.type === "promotion") return decidePromotion(contents, position);
+    if (!isTail && position.type === "recovery") return decideRecovery(contents, position);
+  } catch (error) {
+    if (error instanceof ArchiveError) return { type: "reject", error };
+    throw error;
+  }
+  throw new Error(`a ${position.type} was given the wrong contents`);
+}
+
+function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
+  const { archive, revision, nowMs } = position;
+  const { timelines, lastSegment, isFenced } = tail;
+  if (isFenced && !archive.isReplaced) return { type: "demote", isReplaced: true };
+  const others = timelines.filter(({ id }) => id !== archive.timeline.id);
+  const firsts = others.map(({ firstRevision }) => firstRevision);
+  const reason = findDivergence(tail, position);
+  if (reason === null) {
+    const isNew = archive.writers.length === 0 && archive.timeline.origin !== "blank";
+    const isBehind = isNew && highestOf(firsts, nowMs) >= revision;
+    return { type: "continue", revisionMin: isBehind ? revisionAbove(firsts, nowMs) : 0 };
+  }
+  if (archive.isReplaced) throw takenOver("this cluster's timeline", `Also, ${reason}`);
+  if ((lastSegment?.demotedAt ?? 0) > 0) {
+    if (!position.isDemoted) return { type: "demote", isReplaced: false };
+    const advice = "if no standby will take over, `kv promote --force` begins a new timeline";
+    throw new ArchiveError("TIMELINE_DEMOTED", `${reason}, and it ends with a demotion: ${advice}`);
+  }
+  const seen = [...firsts, revision, lastSegment?.revision ?? 0];
+  return { type: "branch", firstRevision: revisionAbove(seen, nowMs), reason };
+}
+
+/**
+ * Why the archive isn't a prefix of the cluster's log, or null if it is. A leader commits its ID
+ * before it uses it in a name, so the state knows every writer of its own history.
+ */
+function findDivergence(
+  { markers, lastSegment, lastIndex }: Tail,
+  { archive: { writers }, appliedIndex }: LeaderPosition,
+): string | null {
+  const oldestTerm = termOfWriter(writers[0]?.id ?? "0.0");
+  const find = (id: string) => writers.find((one) => one.id === id);
+  const hasRival = markers.some(
+    ({ type, id }) =>
+      (type === "claimed" || type === "confirmed") && termOfWriter(id) >= oldestTerm && !find(id),
+  );
+  const writer = lastSegment && find(lastSegment.writer);
+  const isOwn = !lastSegment || (writer && lastSegment.last <= (writer.end ?? appliedIndex));
+  if (isOwn && !hasRival && lastIndex <= appliedIndex) return null;
+  return "the archive has another history, so this cluster's disks were rolled back or cloned";
+}
+
+function highestOf(revisions: readonly number[], nowMs: number): number {
+  const max = (nowMs + CLOCK_ERROR_MS_MAX) * 1000;
+  return revisions.reduce((most, one) => (one > most && one < max ? one : most), 0);
+}
+
+/**
+ * The time in microseconds. No cluster writes that fast, so it's also above the revisions of
+ * clusters that this archive doesn't know. Only a clock that is behind needs the known revisions.
+ */
+export function revisionAbove(revisions: readonly number[], nowMs: number): number {
+  const [clock, highest] = [Math.floor(nowMs) * 1000, highestOf(revisions, nowMs)];
+  return clock >= highest + CLOCK_MARGIN ? clock : highest + UNARCHIVED_REVISIONS;
+}
+
+function revisionsOf(history: History): readonly number[] {
+  return history.flatMap(({ firstRevision, catalogs }) => [
+    firstRevision,
+    ...[...catalogs.values()].flatMap(({ ranges, manifests }) =>
+      [ranges.at(-1), manifests.at(-1)].map((one) => one?.revision ?? 0),
+    ),
+  ]);
+}
+
+/** Whether a timeline is the same primary as its parent, so that the parent's fence binds it. */
+function isBound({ origin }: Timeline): boolean {
+  return origin === "branch" || origin === "recovery" || origin === "snapshot";
+}
+
+/** A timeline and its ancestors, newest first, for as long as `goesOn` holds for the last one. */
+function lineageOf<T extends Timeline>(
+  all: readonly T[],
+  timeline: T,
+  goesOn: (one: T) => boolean,
+): readonly T[] {
+  const lineage = [timeline];
+  for (let last = timeline; goesOn(last); ) {
+    const parent = all.find((one) => one.id === last.parent && !lineage.includes(one));
+    if (parent === undefined) break;
+    lineage.push(parent);
+    last = parent;
+  }
+  return lineage;
+}
+
+/** The earlier timelines whose fences bind this one. */
+export function boundAncestorsOf<T extends Timeline>(all: readonly T[], timeline: T): readonly T[] {
+  return lineageOf(all, timeline, isBound).slice(1);
+}
+
+function fencesOver(history: History, store: StoreCatalog): readonly Marker[] {
+  const homes = boundAncestorsOf(history, store).map(({ home }) => home);
+  return [...store.shards, ...homes].flatMap(({ markers }) => fencesOf(markers));
+}
+
+/** Whether a standby has taken over from a timeline. */
+export function isReplaced(history: History, store: StoreCatalog): boolean {
+  return fencesOver(history, store).length > 0;
+}
+
+function takenOver(what: string, advice: string): ArchiveError {
+  return new ArchiveError("TIMELINE_REPLACED", `a standby has taken over from ${what}. ${advice}`);
+}
+
+function decideRestore(history: History, position: RestorePosition): RestoreDecision {
+  const { timeline, target, resuming, nowMs } = position;
+  const store = chooseTimeline(history, timeline, target);
+  const what = describeTimeline(store);
+  const advice = "Follow the new primary as a standby, or restore a read-only copy explicitly";
+  const mayHaveSuccessor = store.shards.some(({ ranges }) => (ranges.at(-1)?.demotedAt ?? 0) > 0);
+  if (resuming !== null) {
+    if (isReplaced(history, store)) throw takenOver(what, advice);
+    if (mayHaveSuccessor) {
+      const remedy = "follow it as a standby and promote that, or restore it explicitly";
+      const message = `${what} was demoted, so a standby may take over from it: ${remedy}`;
+      throw new ArchiveError("TIMELINE_DEMOTED", message);
+    }
+    checkSite(history, store, { ...resuming, nowMs });
+  }
+  const branch = {
+    store,
+    target: pinTarget(store, target),
+    firstRevision: revisionAbove(revisionsOf(history), nowMs),
+  };
+  if (isReplaced(history, store))
+    return { type: "demote", reason: `a standby has taken over from ${what}`, ...branch };
+  return mayHaveSuccessor
+    ? { type: "demote", reason: `${what} was demoted, so a standby may take over`, ...branch }
+    : { type: "branch", ...branch };
+}
+
+/**
+ * After a switch between two sites that share an archive, the latest timeline is the new primary's.
+ * The old site must not resume it. @throws ArchiveError
+ */
+function checkSite(
+  history: History,
+  store: StoreCatalog,
+  site: StoreName & { readonly nowMs: number },
+): void {
+  const lineage = lineageOf(history, store, ({ origin }) => origin !== "promotion");
+  const promoted = lineage.at(-1);
+  if (promoted?.origin !== "promotion") return;
+  const isSite = (one: StoreName | undefined): boolean =>
+    one?.name === site.name && one.namespace === site.namespace;
+  const former = history.find(({ id }) => id === promoted.parent);
+  const isFormerSite = former !== undefined && lineageOf(history, former, () => true).some(isSite);
+  if (isFormerSite && !isSite(store))
+    throw takenOver("this store", `Follow ${describeTimeline(store)} as a standby`);
+  const isOwn = isSite(store) && !isSite(former);
+  if (isOwn || former === undefined || site.nowMs - endMsOf(store) >= TIMELINE_ACTIVE_MS) return;
+  const minutes = TIMELINE_ACTIVE_MS / 60_000;
+  const advice = `if it's lost, restore it explicitly or try again in ${minutes} minutes`;
+  const message = `${describeTimeline(store)} is a promoted standby that may be running: ${advice}`;
+  throw new ArchiveError("TIMELINE_IN_USE", message);
+}
+
+function decidePromotion(history: History, position: PromotionPosition): PromotionDecision {
+  const { timeline, standby, isForced, nowMs } = position;
+  const store = chooseTimeline(history, timeline, LATEST);
+  // The same primary may have gone on in another timeline.
+  const successors = history.filter((one) => boundAncestorsOf(history, one).includes(store));
+  const fences = [store, ...successors].flatMap((one) => fencesOver(history, one));
+  if (fences.some(({ id }) => id !== standby))
+    throw takenOver(describeTimeline(store), "Follow the new primary instead");
+  const successor = successors.at(-1);
+  const isLossless = isDemoted(store) && successor === undefined;
+  if (!isLossless && !isForced) {
+    if (successor === undefined) return { type: "continue", awaited: "`kv demote` on the primary" };
+    const advice = "promote that timeline, or force the promotion of this one";
+    const message = `the primary has continued as ${describeTimeline(successor)}: ${advice}`;
+    throw new ArchiveError("TIMELINE_AMBIGUOUS", message);
+  }
+  const revision = store.periods.at(-1)?.to.revision ?? 0;
+  return {
+    type: "branch",
+    store,
+    target: pinTarget(store, endsInGap(store) ? { type: "revision", revision } : LATEST),
+    firstRevision: revisionAbove(revisionsOf(history), nowMs),
+    unfenced: store.shards.filter(({ markers }) => fencesOf(markers).length === 0),
+    isLossless,
+  };
+}
+
+function decideRecovery(history: History, position: RecoveryPosition): RecoveryDecision {
+  const { clusterId, timeline, lastTerm, lastIndex, revision, nowMs } = position;
+  const firstRevision = revisionAbove([...revisionsOf(history), revision], nowMs);
+  const catalog = findShard(history, clusterId, timeline);
+  const chain = catalog && chainsOf(catalog).at(-1);
+  if (!chain) return { type: "continue", catalog, firstRevision };
+  const term = catalog.ranges.find(({ last }) => last === chain.last)?.term ?? lastTerm;
+  // As in an election (Raft §5.4.1). An archived entry is committed, so it can't be overwritten.
+  const isAhead = term === lastTerm ? chain.last > lastIndex : term > lastTerm;
+  return { type: isAhead ? "branch" : "continue", catalog, firstRevision };
+}
+
+/** The directory that a shard has archived to last. A survivor may have missed a branch. */
+function findShard(history: History, clusterId: string, timeline: string | null): Catalog | null {
+  const partOf = (store: StoreCatalog): Catalog | undefined => {
+    const isHome = lineageOf(history, store, ({ origin }) => origin === "branch").some(
+      ({ id }) => id === clusterId || id === timeline,
+    );
+    return isHome ? store.home : store.catalogs.get(shardDirectoryOf(store, clusterId));
+  };
+  const stores = history.filter((one) => partOf(one) !== undefined);
+  const own = directoryOf(timeline ?? clusterId);
+  let store = stores.findLast((one) => partOf(one)?.directory === own) ?? stores[0];
+  let found = store && partOf(store);
+  for (const next of stores) {
+    if (store === undefined || next.parent !== store.id || !hasReplaced(next, store)) continue;
+    store = next;
+    const part = partOf(next);
+    if (part !== undefined && part.fulls.length > 0) found = part;
+  }
+  return found ?? null;
+}
+
+function hasReplaced(child: StoreCatalog, parent: StoreCatalog): boolean {
+  return endMsOf(parent) <= child.beganAtMs || fencesOf(parent.home.markers).length > 0;
+}
+
+/**
+ * Without an ID, it chooses only if each timeline has replaced the one before it. So neither a
+ * staging copy nor a cluster that began blank by accident can hide the real data.
+ *
+ * @throws ArchiveError ARCHIVE_EMPTY, TIMELINE_NOT_FOUND, TIMELINE_AMBIGUOUS, ARCHIVE_GAP
+ */
+export function chooseTimeline(
+  all: History,
+  id: string | null,
+  target: RestoreTarget,
+): StoreCatalog {
+  const newest = id === null ? all.at(-1) : all.find((one) => one.id === id);
+  if (id !== null) {
+    if (newest !== undefined) return newest;
+    const message = `the archive has no timeline ${id}: \`kv backup list\` shows all`;
+    throw new ArchiveError("TIMELINE_NOT_FOUND", message);
+  }
+  if (newest === undefined)
+    throw new ArchiveError("ARCHIVE_EMPTY", "the archive is empty: check its URL");
+  // A cluster that ended before its first full backup has nothing to offer.
+  const abandoned = all.filter(
+    (one) => one.periods.length === 0 && endMsOf(one) < newest.beganAtMs,
+  );
+  const chain = all.filter((one) => !abandoned.includes(one));
+  const isChain = chain.slice(1).every((child, at) => {
+    const parent = chain[at] ?? child;
+    const origin = abandoned.reduceRight(
+      (found, one) => (one.id === found ? one.parent : found),
+      child.parent,
+    );
+    return origin === parent.id && hasReplaced(child, parent);
+  });
+  if (!isChain || (chain.length > 1 && newest.periods.length === 0)) throw ambiguous(chain);
+  const found = chain.findLast(({ periods }) => periods.some((one) => includes(one, target)));
+  if (found !== undefined || target.type === "latest") return found ?? newest;
+  throw notRestorable(
+    chain.flatMap(({ periods }) => periods),
+    target,
+  );
+}
+
+function ambiguous(timelines: History): ArchiveError {
+  const choices = timelines.slice(-NAMED_MAX).map((one) => {
+    const end = one.periods.at(-1)?.to;
+    const extent = end ? `up to ${describePoint(end)}` : "without a full backup";
+    return `${describeTimeline(one)} ${extent}`;
+  });
+  return new ArchiveError(
+    "TIMELINE_AMBIGUOUS",
+    `name the timeline to restore: ${choices.join("; ")}`,
+  );
+}

@@ -1,0 +1,15 @@
+/** What a directory's markers state. Pure. */
+import type { RestoreTestSummary } from "@kvcluster/protocol";
+import type { Marker } from "./names.ts";
+
+export function lastTestOf(markers: readonly Marker[]): RestoreTestSummary | null {
+  const test = markers.findLast((one) => one.type === "tested");
+  return test ? { timeMs: test.timeMs, durationMs: test.durationMs, error: test.error } : null;
+}
+
+/** The `promoted` markers that their standbys haven't withdrawn. */
+export function fencesOf(markers: readonly Marker[]): readonly Marker[] {
+  const isWithdrawn = ({ id, timeMs }: Marker): boolean =>
+    markers.some((one) => one.type === "withdrawn" && one.id === id && one.timeMs === timeMs);
+  return markers.filter((one) => one.type === "promoted" && !isWithdrawn(one));
+}

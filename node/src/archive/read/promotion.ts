@@ -1,0 +1,116 @@
+/**
+ * Makes a standby the only successor of a timeline. The standby writes its fence and then lists the
+ * archive. A primary that cancels its demotion, and any other standby, also write and then list.
+ * So at least one of any two sees the other, without a conditional write (Dekker's algorithm).
+ */
+import type { Catalog } from "../catalog.ts";
+import { type Branch, decide, type History, type PromotionPosition } from "../history.ts";
+import { fencesOf } from "../markers.ts";
+import { markerPath, segmentPath } from "../names.ts";
+import { NO_BYTES, readObject } from "../objects.ts";
+import { type Archive, ArchiveError } from "../ports.ts";
+import { listSegments } from "./downloads.ts";
+import { Timelines } from "./timelines.ts";
+
+export interface PromotionRequest extends Omit<PromotionPosition, "type" | "nowMs"> {
+  readonly archive: Archive;
+  nowMs(): number;
+  /** Pauses between two listings. */
+  wait(awaited: string): Promise<void>;
+  /** Throws if the standby couldn't restore this. The primary isn't fenced before it has passed. */
+  check(branch: Branch): Promise<unknown>;
+}
+
+export interface Promotion extends Branch {
+  /** The archive has every write that the primary has acknowledged, and it accepts no more. */
+  readonly isLossless: boolean;
+  /** Why a forced promotion couldn't fence the primary; empty if it could. */
+  readonly fenceError: string;
+}
+
+/**
+ * A planned promotion waits until the primary's demotion is archived, however long that takes. A
+ * standby can repeat its promotion with the same ID.
+ *
+ * @throws ArchiveError TIMELINE_REPLACED if another standby has taken over, or is doing so
+ */
+export async function promote(request: PromotionRequest): Promise<Promotion> {
+  const { archive, standby, isForced, nowMs } = request;
+  const timelines = new Timelines(archive.store);
+  const fenced = new Set<string>();
+  let fenceError = "";
+  for (;;) {
+    const history = await timelines.readAll();
+    const decision = decide(history, { ...request, type: "promotion", nowMs: nowMs() });
+    if (decision.type === "reject") {
+      // Fences of an earlier attempt stay: the standby may have been promoted with them.
+      await withdraw(request, history, fenced);
+      throw decision.error;
+    }
+    if (decision.type === "continue") {
+      await request.wait(decision.awaited);
+      continue;
+    }
+    const { store, target, firstRevision, unfenced, isLossless } = decision;
+    if (unfenced.some(({ directory }) => fenced.has(directory)))
+      fenceError ||= "ARCHIVE_DAMAGED: the marker is missing from the bucket's listing";
+    if (fenceError !== "" && !isForced) throw cannotFence(fenceError);
+    if (unfenced.length === 0 || fenceError !== "") {
+      const isFenced = unfenced.length === 0;
+      const outcome = {
+        isLossless: isLossless && isFenced,
+        fenceError: isFenced ? "" : fenceError,
+      };
+      return { store, target, firstRevision, ...outcome };
+    }
+    await request.check(decision);
+    for (const catalog of unfenced) {
+      fenced.add(catalog.directory);
+      await fence(archive, catalog, { id: standby, timeMs: Math.floor(nowMs()) }).catch((error) => {
+        if (!(error instanceof ArchiveError)) throw error;
+        fenceError = `${error.code}: ${error.message}`.slice(0, 500);
+      });
+    }
+  }
+}
+
+function cannotFence(why: string): ArchiveError {
+  const advice = "try again with credentials that can write, or stop the primary and force it";
+  const message = `the primary could still cancel its demotion, because ${why}: ${advice}`;
+  return new ArchiveError("FENCE_FAILED", message);
+}
+
+/** Opens a shard's last segment, which proves that the reader has its key. @throws ArchiveError */
+export async function openLastSegment(archive: Archive, catalog: Catalog): Promise<void> {
+  const { directory, ranges } = catalog;
+  const last = ranges.at(-1)?.last ?? 0;
+  for await (const segment of listSegments(archive, catalog, { after: last - 1, last })) {
+    await readObject(archive, segmentPath(directory, segment), { id: segment.id, index: last });
+    return;
+  }
+  throw new ArchiveError("ARCHIVE_DAMAGED", `${directory} has no segment`);
+}
+
+/** Writes the marker at which the old leader demotes its shard, with the key that it used last. */
+async function fence(
+  archive: Archive,
+  catalog: Catalog,
+  by: { readonly id: string; readonly timeMs: number },
+): Promise<void> {
+  await openLastSegment(archive, catalog);
+  const path = markerPath(catalog.directory, { type: "promoted", index: 0, ...by });
+  await archive.store.put(path, archive.cipher.seal(path, NO_BYTES));
+}
+
+/** Two standbys that see each other both give up, and either can then try again. */
+async function withdraw(
+  { archive, standby }: PromotionRequest,
+  history: History,
+  directories: ReadonlySet<string>,
+): Promise<void> {
+  for (const { directory, markers } of history.flatMap(({ shards }) => shards)) {
+    const own = fencesOf(markers).filter(({ id }) => id === standby && directories.has(directory));
+    for (const marker of own)
+      await archive.store.put(markerPath(directory, { ...marker, type: "withdrawn" }), NO_BYTES);
+  }
+}

@@ -1,0 +1,46 @@
+/** Finds other clusters that write to the same archive. A restore can't choose among them. */
+import { findLastSegment } from "../catalog.ts";
+import { directoryOf, type NamedTimeline } from "../names.ts";
+import type { EnabledSetup } from "./setup.ts";
+
+/** Only the newest timelines are checked. Each costs about three requests. */
+const CHECKED_MAX = 10;
+/** A running cluster archives an entry with each checkpoint. */
+const SILENT_CHECKPOINTS_MAX = 3;
+
+export class Neighbors {
+  /** They accept writes, and were archived recently and after this cluster's timeline began. */
+  active: readonly NamedTimeline[] = [];
+  readonly #setup: EnabledSetup;
+  readonly #silent = new Set<string>();
+
+  constructor(setup: EnabledSetup) {
+    this.#setup = setup;
+  }
+
+  /** Makes the next `update` check all timelines again. */
+  forget(): void {
+    this.#silent.clear();
+  }
+
+  async update(timelines: readonly NamedTimeline[]): Promise<void> {
+    const { destination, replica, runtime, options, log } = this.#setup;
+    const { id: ownId, beganAtMs = 0 } = replica.status().state.settings.archive?.timeline ?? {};
+    const recentMs = runtime.wallMs() - SILENT_CHECKPOINTS_MAX * options.checkpointMs;
+    const active: NamedTimeline[] = [];
+    for (const timeline of timelines.slice(-CHECKED_MAX)) {
+      const { id, name, namespace } = timeline;
+      if (id === ownId || this.#silent.has(id)) continue;
+      const listing = { directory: directoryOf(id), markers: [] };
+      const { timeMs = 0, demotedAt = 0 } =
+        (await findLastSegment(destination.store, listing)) ?? {};
+      const endMs = Math.max(timeMs, timeline.beganAtMs);
+      if (endMs < recentMs) this.#silent.add(id);
+      if (endMs < recentMs || endMs <= beganAtMs || demotedAt > 0) continue;
+      active.push(timeline);
+      if (!this.active.some((one) => one.id === id))
+        log.warn({ timeline: id, name, namespace }, "another cluster writes to the same archive");
+    }
+    this.active = active;
+  }
+}

@@ -1,0 +1,257 @@
+/**
+ * A leader's right to upload to its timeline, and the start of a new timeline if it has none.
+ *
+ * The leader commits a random ID, writes it to the archive as a claim, and then lists the archive.
+ * After each upload it lists the claims again. So of two copies of a cluster, at least one sees the
+ * other and branches, without a conditional write. history.ts decides what a listing means.
+ */
+import type { ArchiveState, ArchiveStep, Timeline } from "../../kv/index.ts";
+import { codeOf } from "../../shards/index.ts";
+import { type Catalog, findLastSegment, lastIndexOf, listMarkers } from "../catalog.ts";
+import { boundAncestorsOf, decide, revisionAbove, type Tail } from "../history.ts";
+import { fencesOf } from "../markers.ts";
+import {
+  createId,
+  createTimelineId,
+  directoryOf,
+  inheritedIdOf,
+  type Marker,
+  markerPath,
+  type NamedTimeline,
+} from "../names.ts";
+import { NO_BYTES, readObject } from "../objects.ts";
+import { ArchiveError } from "../ports.ts";
+import { listTimelines } from "../read/timelines.ts";
+import { type ArchiverSetup, type EnabledSetup, type HomeTimeline, PROPOSAL_MS } from "./setup.ts";
+import type { Uploader } from "./uploader.ts";
+
+/** Each may cost two downloads. */
+const FENCES_MAX = 16;
+
+export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<unknown> {
+  return replica.propose({ type: "archive", step }, PROPOSAL_MS);
+}
+
+/** Proposes the timeline that follows the present one. This precedes all of its uploads. */
+function begin(
+  setup: ArchiverSetup,
+  term: number,
+  identity: Pick<Timeline, "id"> & Partial<Timeline>,
+): Promise<unknown> {
+  const { replica, runtime, clusterId, keys, shard } = setup;
+  const { appliedIndex: index, revision, settings } = replica.status().state;
+  const { archive, sharding } = settings;
+  const timeMs = Math.floor(runtime.wallMs());
+  const timeline = {
+    ...({ origin: "blank", parentRevision: revision, firstRevision: revision } as const),
+    ...archive?.restored,
+    ...identity,
+    beganAtMs: timeMs,
+    parent: archive?.timeline.id ?? "",
+  };
+  const others = shard === 0 && archive ? (sharding?.map.shards.slice(1) ?? []) : [];
+  return propose(setup, {
+    ...{ type: "begin", term, clusterId, timeline },
+    inheritedShards: others.map((one) => one.clusterId),
+    progress: { index, revision, timeMs, keys: [], inheritedKeys: keys.ids },
+  });
+}
+
+/** Begins the first timeline of a new or restored cluster. */
+export function beginTimeline(setup: ArchiverSetup, term: number): Promise<unknown> {
+  return begin(setup, term, { id: setup.clusterId });
+}
+
+/** The timeline has ended for this leader. The next tick continues with the new state. */
+function superseded(why: string): ArchiveError {
+  return new ArchiveError("NO_LEADER", why);
+}
+
+export class Tenure {
+  readonly writer: string;
+  /** The archive was found to be this cluster's own. Until then, nothing may be deleted. */
+  isVerified = false;
+  /** Until then, nothing may be uploaded. */
+  isConfirmed = false;
+  /** Set while the leader may neither continue nor branch. */
+  rejection: ArchiveError | null = null;
+  /** As of the last listing. */
+  timelines: readonly NamedTimeline[] = [];
+  markers: readonly Marker[] = [];
+  isFenced = false;
+  /** Why a fence was ignored: it may be forged. */
+  fenceProblem: ArchiveError | null = null;
+  readonly #setup: EnabledSetup & { readonly uploader: Uploader };
+  readonly #term: number;
+  readonly #timeline: string;
+  readonly #authentic = new Set<string>();
+
+  constructor(setup: EnabledSetup & { readonly uploader: Uploader }, { timeline }: ArchiveState) {
+    this.#setup = setup;
+    this.#term = setup.replica.status().raft.term;
+    this.#timeline = timeline.id;
+    this.writer = createId(this.#term, () => setup.runtime.random());
+  }
+
+  /** Verifies the archive's tail, and claims the timeline. It can be repeated after an error. */
+  async acquire(): Promise<void> {
+    const { uploader, destination, runtime } = this.#setup;
+    const revisionMin = await this.check("tail");
+    this.isVerified = true;
+    const claim = { term: this.#term, timeline: this.#timeline, writer: this.writer, revisionMin };
+    await propose(this.#setup, { type: "claim", ...claim });
+    const [previous, own] = [this.#archive.writers.at(-2), this.#archive.writers.at(-1)];
+    if (own?.id !== this.writer) throw superseded("this node is no longer the leader");
+    await uploader.prepare();
+    const subject = { id: this.writer, index: previous?.end ?? 0 };
+    const mark = async (type: "claimed" | "confirmed"): Promise<void> => {
+      if (this.markers.some((one) => one.type === type && one.id === this.writer)) return;
+      const marker = { type, timeMs: Math.floor(runtime.wallMs()), ...subject };
+      await destination.store.put(markerPath(uploader.directory, marker), NO_BYTES);
+    };
+    await mark("claimed");
+    await this.check("tail");
+    await mark("confirmed");
+    this.isConfirmed = true;
+  }
+
+  /**
+   * Lists the archive, and does what `decide` says.
+   *
+   * @param depth `markers`: only its own directory's. `lineage`: also the timelines, and the fences
+   *   of earlier ones. `tail`: also the last segment. A catalog is a complete listing.
+   * @returns the revision that the cluster has to advance to, or 0
+   * @throws ArchiveError unless the leader may continue
+   */
+  async check(depth: "markers" | "lineage" | "tail" | Catalog): Promise<number> {
+    const tail = await this.#list(depth);
+    let decision = this.#decide(tail);
+    if (decision.type !== "continue") {
+      // A deposed leader doesn't know its successor's claim.
+      await this.#setup.replica.readBarrier(PROPOSAL_MS);
+      decision = this.#decide(tail);
+    }
+    if (decision.type === "demote") {
+      const why = decision.isReplaced
+        ? "a standby was promoted"
+        : "the archive ends with a demotion";
+      this.#setup.log.warn({}, `${why}, so this cluster becomes read-only`);
+      await propose(this.#setup, { type: decision.isReplaced ? "fence" : "demote" });
+      decision = this.#decide(tail);
+    }
+    this.rejection = decision.type === "reject" ? decision.error : null;
+    if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
+    const home = await this.#followHome();
+    if (decision.type === "continue") return home ? 0 : decision.revisionMin;
+    // Only a complete tail shows whether the other history ends with a demotion.
+    if (depth === "markers" || depth === "lineage") await this.check("tail");
+    else if (decision.type === "branch") await this.branch(decision.reason, decision.firstRevision);
+    throw this.rejection ?? superseded("the timeline has changed");
+  }
+
+  /** Leaves the timeline to the other history. A further shard asks shard 0 to do so. */
+  async branch(reason: string, firstRevision?: number): Promise<void> {
+    const { runtime, log, replica, shard, askHome } = this.#setup;
+    if (shard > 0) {
+      if (await askHome?.("branch")) return;
+      throw new ArchiveError("ARCHIVE_FORKED", `${reason}; it branches once it's part of a store`);
+    }
+    const id = createTimelineId(() => runtime.random());
+    const seen = [
+      replica.status().state.revision,
+      ...this.timelines.map((one) => one.firstRevision),
+    ];
+    await begin(this.#setup, this.#term, {
+      ...{ id, origin: "branch" },
+      firstRevision: firstRevision ?? revisionAbove(seen, runtime.wallMs()),
+    });
+    if (replica.status().state.settings.archive?.timeline.id !== id) return;
+    log.warn({ timeline: id, parent: this.#timeline }, `began a new timeline, because ${reason}`);
+  }
+
+  /** @throws ArchiveError if the timeline has ended */
+  get #archive(): ArchiveState {
+    const { archive } = this.#setup.replica.status().state.settings;
+    if (archive?.timeline.id === this.#timeline) return archive;
+    throw superseded("the timeline has changed");
+  }
+
+  #decide(tail: Tail) {
+    const { replica, runtime } = this.#setup;
+    const { raft, state } = replica.status();
+    const { appliedIndex, revision, settings } = state;
+    const position = { archive: this.#archive, appliedIndex, revision, nowMs: runtime.wallMs() };
+    const isDemoted = settings.demotedAt !== undefined;
+    const decision = decide(tail, { type: "leader", ...position, isDemoted });
+    if (decision.type === "continue" || raft.term === this.#term) return decision;
+    throw superseded("this node is no longer the leader");
+  }
+
+  async #list(depth: Parameters<Tenure["check"]>[0]): Promise<Tail> {
+    const { destination, uploader, shard } = this.#setup;
+    const [{ store }, { directory }] = [destination, uploader];
+    const hasLineage = depth !== "markers" && shard === 0;
+    const [markers, timelines] = await Promise.all([
+      listMarkers(store, directory),
+      hasLineage ? listTimelines(store) : this.timelines,
+    ]);
+    const lastSegment =
+      depth !== "markers" && depth !== "lineage"
+        ? await findLastSegment(store, { directory, markers }, this.#archive)
+        : undefined;
+    let isFenced = await this.#hasFence(directory, markers);
+    const ancestors = hasLineage
+      ? boundAncestorsOf<Timeline>(timelines, this.#archive.timeline)
+      : [];
+    for (const ancestor of ancestors.map(({ id }) => directoryOf(id)))
+      isFenced ||= await this.#hasFence(ancestor, await listMarkers(store, ancestor));
+    this.markers = markers;
+    this.timelines = timelines;
+    this.isFenced = isFenced;
+    const lastIndex = typeof depth === "object" ? lastIndexOf(depth) : 0;
+    return { timelines, markers, lastSegment, lastIndex, isFenced };
+  }
+
+  /** Only someone with an encryption key can make a fence. */
+  async #hasFence(directory: string, markers: readonly Marker[]): Promise<boolean> {
+    if (directory === this.#setup.uploader.directory) this.fenceProblem = null;
+    for (const marker of fencesOf(markers).slice(-FENCES_MAX)) {
+      const path = markerPath(directory, marker);
+      try {
+        if (!this.#authentic.has(path)) await readObject(this.#setup.destination, path, marker);
+        this.#authentic.add(path);
+        return true;
+      } catch (error) {
+        if (!(error instanceof ArchiveError && error.code.startsWith("ARCHIVE_"))) throw error;
+        this.fenceProblem = error;
+      }
+    }
+    return false;
+  }
+
+  /**
+   * Makes a further shard follow shard 0 into a new timeline, or behind a fence. It claims its
+   * directory only after shard 0 has claimed the timeline, so all shards are from one copy.
+   */
+  async #followHome(): Promise<HomeTimeline | null> {
+    const { askHome, clusterId } = this.#setup;
+    const response = await askHome?.("timeline").catch((error: unknown) => {
+      if (this.isConfirmed && codeOf(error) !== "") return null;
+      throw error;
+    });
+    if (!response) return null;
+    const { home } = response;
+    if (home?.isReplaced && !this.#archive.isReplaced)
+      await propose(this.#setup, { type: "fence" });
+    if (!home?.isConfirmed) {
+      if (this.isConfirmed) return home;
+      throw new ArchiveError("SHARD_UNAVAILABLE", "waiting for shard 0 to verify the archive");
+    }
+    const { id: timeline, origin, firstRevision } = home.timeline;
+    const isInherited = home.inheritedShards.includes(clusterId);
+    const id = isInherited ? inheritedIdOf(timeline, clusterId) : this.#timeline;
+    if (id === this.#timeline) return home;
+    await begin(this.#setup, this.#term, { id, origin, firstRevision });
+    throw superseded("the timeline has changed");
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * Delays a node's first writes until a leader has compared the cluster with its archive. A cluster
+ * that was down may have been replaced by a standby, or may have started from an outdated disk.
+ * A node that joins a running cluster doesn't wait, and none waits for long: see `CHECK_MS_MAX`.
+ */
+import { ReplicaError } from "../../replica/index.ts";
+import { Deadline, sleep } from "../../shards/index.ts";
+import { CHECK_MS_MAX, POLL_MS } from "./leadership.ts";
+import type { ArchiverSetup } from "./setup.ts";
+
+/** For a leader that proposes no checkpoint, because it has no `backup.url`. */
+const HOLD_MS_MAX = CHECK_MS_MAX + 1000;
+
+export class WriteHold {
+  readonly #setup: ArchiverSetup;
+  #isReleased: boolean;
+  #ledSinceMs: number | null = null;
+
+  constructor(setup: ArchiverSetup) {
+    this.#setup = setup;
+    this.#isReleased = setup.destination === null;
+  }
+
+  /** Call it at each tick. Once it's false, it stays so. */
+  isHolding(): boolean {
+    if (this.#isReleased) return false;
+    const { replica, runtime, clusterId } = this.#setup;
+    const { raft, state } = replica.status();
+    if (raft.leader === null || state.appliedTerm !== raft.term) return true;
+    const { archive } = state.settings;
+    const isOwn = archive?.clusterId === clusterId;
+    this.#ledSinceMs ??= runtime.monotonicMs();
+    this.#isReleased =
+      (isOwn ? archive.checkedTerm === raft.term : raft.role !== "leader") ||
+      runtime.monotonicMs() - this.#ledSinceMs >= HOLD_MS_MAX;
+    return !this.#isReleased;
+  }
+
+  /** Ends the hold for a shutdown, in which the replica rejects the writes. */
+  release(): void {
+    this.#isReleased = true;
+  }
+
+  /**
+   * @param write gets the time that remains
+   * @throws ReplicaError NO_LEADER if the deadline passes first; nothing was written
+   */
+  async after<T>(deadlineMs: number, write: (leftMs: number) => Promise<T>): Promise<T> {
+    const deadline = new Deadline(this.#setup.runtime, deadlineMs);
+    while (this.isHolding()) {
+      if (deadline.hasPassed)
+        throw new ReplicaError("NO_LEADER", "no leader has compared the cluster with its archive");
+      await sleep(this.#setup.runtime, POLL_MS);
+    }
+    return await write(deadline.leftMs);
+  }
+}
