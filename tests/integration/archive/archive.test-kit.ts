@@ -5,11 +5,12 @@ import { randomUUID } from "node:crypto";
 import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import type { KVStoreClient } from "@kvcluster/client";
 import type { BackupStatus, ShardBackupStatus, TimelineSummary } from "@kvcluster/protocol";
+import { segmentName } from "../../../node/src/archive/names.ts";
 import { generateRecoveryKey } from "../../../node/src/backup/archive/maintenance.ts";
 import { programOf } from "../../program.test-kit.ts";
 import { type ClusterOptions, newKey, TestCluster } from "../harness/cluster.test-kit.ts";
@@ -154,7 +155,8 @@ export class TestArchive {
 
   /** The first segment that has a revision. */
   segmentOf(revision: number): string {
-    const has = (path: string): boolean => Number(path.split("-").at(-4)) >= revision;
+    const has = (path: string): boolean =>
+      (segmentName.read(basename(path))?.revision ?? 0) >= revision;
     return this.files("*/log/*/*").find(has) ?? assert.fail(`no segment has ${revision}`);
   }
 

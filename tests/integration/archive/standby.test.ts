@@ -1,7 +1,8 @@
 /** Demotion, and the switch to a standby. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFileSync, existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
 import { PutRequest, RangeRequest, type RequestOp } from "@kvcluster/protocol/etcd";
 import { GrpcClient } from "../etcd/grpc-client.test-kit.ts";
@@ -113,15 +114,25 @@ scenario("a standby outlasts damage and a missing key; a forced switch fences", 
   await assert.rejects(primary.client.admin.promoteCluster(), /a standby has taken over/);
   await assert.rejects(primary.client.put("late", ""), DEMOTED);
   for (const path of archive.files("*/markers/promoted-*")) rmSync(path);
-  await eventually("it can be promoted", () => primary.client.admin.promoteCluster());
+  await assert.rejects(primary.client.admin.promoteCluster(), /a standby has taken over/);
+  await primary.client.admin.promoteCluster({ force: true });
 });
 
 scenario("a read-only standby gets past damage with the next full backup", async (archive) => {
   const [primary, next] = [await archive.start(), await archive.blank()];
   const segment = archive.segmentOf(await primary.save("first"));
   flipBit(segment);
-  // Unlike a file mode, this also keeps root from writing markers.
-  symlinkSync("nowhere/markers", segment.replace(/\/log\/\d+\/.*/, "/markers"));
+  // The standby's view of the archive has no markers, and not even root can write any.
+  const view = join(archive.directory, "view");
+  const shard = relative(archive.root, segment).replace(/\/.*/, "");
+  mkdirSync(join(view, shard), { recursive: true });
+  for (const name of [
+    "timelines",
+    ...["log", "full", "parts", "keys"].map((one) => join(shard, one)),
+  ])
+    symlinkSync(join(archive.root, name), join(view, name));
+  symlinkSync("nowhere/markers", join(view, shard, "markers"));
+  archive.url = `file://${view}`;
   const standby = archive.follow(next.node);
   await eventually("it can't mark the damage", () => standby.log().includes("isn't recorded"));
   await primary.fullBackup();

@@ -1,0 +1,206 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryStore } from "../../testing/archive/memory-store.ts";
+import { SampleArchive, segmentOf, timelineAt } from "../../testing/archive/sample-archive.ts";
+import type { ArchiveState } from "../kv/index.ts";
+import { decide, type LeaderPosition, type RestorePosition, type Tail } from "./history.ts";
+import { type Marker, type NamedTimeline, timelineName } from "./names.ts";
+import { ArchiveError } from "./ports.ts";
+import { type PromotionRequest, promote } from "./read/promotion.ts";
+import { Timelines } from "./read/timelines.ts";
+
+const NOW_MS = 1_800_000_000_000;
+const CLOCK = NOW_MS * 1000;
+const FENCE: Marker = { type: "promoted", timeMs: 1, id: "west", index: 0 };
+
+/** The writer 1.w led up to entry 10, and 2.x leads now, at entry 20. */
+function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & LeaderPosition> = {}) {
+  const archive: ArchiveState = {
+    ...{ clusterId: "a", timeline: timelineAt("a", 1), inheritedShards: [], restored: null },
+    ...{ index: 5, revision: 5, timeMs: 50, keys: [], inheritedKeys: [] },
+    ...{ checkedTerm: 0, isReplaced: false, cancellation: "" },
+    writers: [
+      { id: "1.w", end: 10 },
+      { id: "2.x", end: null },
+    ],
+    ...change,
+  };
+  const empty = { timelines: [], markers: [], lastSegment: undefined, lastIndex: 0 };
+  const position = { archive, appliedIndex: 20, revision: 20, isDemoted: false, nowMs: NOW_MS };
+  return decide({ ...empty, isFenced: false, ...tail }, { type: "leader", ...position, ...change });
+}
+
+function outcomeOf(decision: { readonly type: string; readonly error?: ArchiveError }): string {
+  return decision.error?.code ?? decision.type;
+}
+
+function claim(id: string): Marker {
+  return { type: "claimed", timeMs: 1, id, index: 0 };
+}
+
+/** Adds a timeline with a full backup at `index`, and nine entries after it. */
+function begin(
+  store: MemoryStore,
+  [id, index]: readonly [string, number],
+  change: Partial<NamedTimeline> = {},
+): SampleArchive {
+  const name = timelineName.write(timelineAt(id, index, change));
+  return new SampleArchive(id, store)
+    .add(`timelines/${name}`)
+    .fulls(index)
+    .log(index + 1, index + 9);
+}
+
+async function decideRestore(store: MemoryStore, change: Partial<RestorePosition> = {}) {
+  const position = { timeline: null, target: { type: "latest" }, resuming: null } as const;
+  const history = await new Timelines(store).readAll();
+  return decide(history, { type: "restore", ...position, nowMs: NOW_MS, ...change });
+}
+
+function promoteAs(archive: SampleArchive, standby: string, more: Partial<PromotionRequest> = {}) {
+  return promote({
+    ...{ archive, standby, timeline: null, isForced: false, nowMs: () => NOW_MS },
+    wait: (awaited) => Promise.reject(new Error(`waiting for ${awaited}`)),
+    check: () => Promise.resolve(),
+    ...more,
+  });
+}
+
+test("a leader continues an archive that is a prefix of its log", () => {
+  for (const tail of [
+    {},
+    { lastSegment: segmentOf(1, 10), markers: [claim("1.w"), claim("2.x")] },
+    { lastSegment: { ...segmentOf(11, 20), writer: "2.x" }, lastIndex: 20 },
+    // The state has forgotten this writer.
+    { lastSegment: segmentOf(1, 10), markers: [claim("0.v")] },
+  ])
+    assert.deepEqual(decideLeader(tail), { type: "continue", revisionMin: 0 });
+});
+
+test("a leader branches from another history, even if its own log is longer", () => {
+  for (const tail of [
+    { lastSegment: segmentOf(1, 11) },
+    { lastSegment: { ...segmentOf(11, 12), writer: "2.y" } },
+    { markers: [claim("2.y")] },
+    { lastIndex: 21 },
+  ])
+    assert.partialDeepStrictEqual(decideLeader(tail), { type: "branch", firstRevision: CLOCK });
+});
+
+test("an outdated copy of a demoted or replaced primary stays read-only, and doesn't branch", () => {
+  const lastSegment = { ...segmentOf(1, 11), demotedAt: 11 };
+  assert.deepEqual(decideLeader({ lastSegment }), { type: "demote", isReplaced: false });
+  assert.equal(outcomeOf(decideLeader({ lastSegment }, { isDemoted: true })), "TIMELINE_DEMOTED");
+  const fenced = { lastSegment, isFenced: true };
+  assert.deepEqual(decideLeader(fenced), { type: "demote", isReplaced: true });
+  assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
+});
+
+test("a cluster that was restored below another timeline's revisions advances past them", () => {
+  const timelines = [timelineAt("b", 1, { firstRevision: CLOCK + 5 })];
+  const restored = { writers: [], timeline: timelineAt("c", 20, { parent: "a" }) };
+  const revisionMin = CLOCK + 5 + 2 ** 32;
+  assert.deepEqual(decideLeader({ timelines }, restored), { type: "continue", revisionMin });
+});
+
+test("a restore begins above every timeline, but ignores an impossible revision", async () => {
+  const store = new MemoryStore();
+  const first = begin(store, ["a", 1]);
+  const early = { target: { type: "revision", revision: 3 } } as const;
+  assert.partialDeepStrictEqual(await decideRestore(store, early), { firstRevision: CLOCK });
+  begin(store, ["b", 20], { parent: "a" }).log(30, 30, { revision: CLOCK + 7 });
+  first.log(11, 11, { revision: Number.MAX_SAFE_INTEGER - 1 });
+  const decision = await decideRestore(store, { ...early, timeline: "a" });
+  assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK + 7 + 2 ** 32 });
+});
+
+test("a demoted or replaced timeline is restored only on request, and read-only", async () => {
+  const resuming = { name: "", namespace: "" };
+  const archive = begin(new MemoryStore(), ["a", 1]);
+  const outcomes = async () =>
+    [await decideRestore(archive.store, { resuming }), await decideRestore(archive.store)].map(
+      outcomeOf,
+    );
+  assert.deepEqual(await outcomes(), ["branch", "branch"]);
+  archive.log(11, 11, { demotedAt: 11 });
+  assert.deepEqual(await outcomes(), ["TIMELINE_DEMOTED", "demote"]);
+  archive.log(12, 12).mark(FENCE);
+  assert.deepEqual(await outcomes(), ["TIMELINE_REPLACED", "demote"]);
+  begin(archive.store, ["b", 20], { parent: "a", origin: "recovery" });
+  assert.deepEqual(await outcomes(), ["TIMELINE_REPLACED", "demote"]);
+  archive.mark({ ...FENCE, type: "withdrawn" });
+  assert.deepEqual(await outcomes(), ["branch", "branch"]);
+});
+
+test("the old site doesn't resume the new primary's timeline in a shared archive", async () => {
+  const resume = async (names: readonly string[], name: string, nowMs = NOW_MS) => {
+    const [store, [east = "", west = ""]] = [new MemoryStore(), names];
+    begin(store, ["a", 1], { name: east }).mark(FENCE);
+    begin(store, ["b", 20], { name: west, parent: "a", origin: "promotion" });
+    return outcomeOf(await decideRestore(store, { resuming: { name, namespace: "" }, nowMs }));
+  };
+  assert.equal(await resume(["east", "west"], "east"), "TIMELINE_REPLACED");
+  assert.equal(await resume(["east", "west"], "west", 300), "branch");
+  assert.equal(await resume(["store", "store"], "store", 300), "TIMELINE_IN_USE");
+  assert.equal(await resume(["store", "store"], "store"), "branch");
+});
+
+test("a planned promotion doesn't trust a demotion that ends before its fence", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]);
+  await assert.rejects(promoteAs(archive, "west"), /waiting for `kv demote`/);
+  archive.log(11, 11, { demotedAt: 11 });
+  const check = async () => archive.log(12, 12);
+  await assert.rejects(promoteAs(archive, "west", { check }), /waiting for `kv demote`/);
+  archive.log(13, 13, { demotedAt: 13 });
+  assert.partialDeepStrictEqual(await promoteAs(archive, "west"), { isLossless: true });
+});
+
+test("a promotion that can't fence the primary never claims that nothing was lost", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
+  archive.store.put = () => Promise.reject(new ArchiveError("AccessDenied", "no"));
+  await assert.rejects(promoteAs(archive, "west"), { code: "FENCE_FAILED" });
+  assert.partialDeepStrictEqual(await promoteAs(archive, "west", { isForced: true }), {
+    isLossless: false,
+    fenceError: "AccessDenied: no",
+  });
+});
+
+test("two standbys that are promoted at once both give up, and then one can succeed", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
+  const replaced = { code: "TIMELINE_REPLACED" };
+  await Promise.all(
+    ["west", "north"].map((id) => assert.rejects(promoteAs(archive, id), replaced)),
+  );
+  for (const nowMs of [NOW_MS + 1, NOW_MS + 2])
+    assert.ok((await promoteAs(archive, "north", { nowMs: () => nowMs })).isLossless);
+  await assert.rejects(promoteAs(archive, "west", { isForced: true }), replaced);
+});
+
+test("a demotion proves nothing once the primary has continued in another timeline", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
+  begin(archive.store, ["b", 20], { parent: "a", origin: "recovery" });
+  await assert.rejects(promoteAs(archive, "west", { timeline: "a" }), /continued as timeline b/);
+});
+
+test("a recovery prefers the archive if it would win an election against the survivor", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]).log(11, 12, { term: 2 });
+  const recover = async (lastTerm: number, lastIndex: number) => {
+    const survivor = { clusterId: "a", timeline: "a", lastTerm, lastIndex, revision: 1 };
+    const history = await new Timelines(archive.store).readAll();
+    const { type, catalog } = decide(history, { type: "recovery", ...survivor, nowMs: NOW_MS });
+    return `${type} ${catalog?.directory}`;
+  };
+  assert.equal(await recover(2, 11), "branch a");
+  assert.equal(await recover(1, 99), "branch a");
+  assert.equal(await recover(2, 12), "continue a");
+  assert.equal(await recover(3, 11), "continue a");
+  begin(archive.store, ["b", 20], { parent: "a", origin: "branch" }).log(30, 30, { term: 3 });
+  assert.equal(await recover(2, 12), "branch b");
+});
+
+test("the last upload of a clone that lost the timeline isn't part of it", async () => {
+  const archive = new SampleArchive().fulls(1).log(2, 10).log(11, 30);
+  archive.mark({ type: "confirmed", timeMs: 1, id: "2.x", index: 10 });
+  const { ranges } = await archive.log(11, 12, { writer: "2.x" }).catalog();
+  assert.partialDeepStrictEqual(ranges, [{ first: 2, last: 12 }]);
+});

@@ -1,0 +1,111 @@
+/** Real nodes whose history branches: outdated disks, a replaced primary, a canceled switch. */
+import assert from "node:assert/strict";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { RestorePlan } from "@kvcluster/protocol";
+import type { TestNode } from "../harness/node.test-kit.ts";
+import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
+import {
+  archived,
+  contentsOf,
+  Site,
+  scenario,
+  statusWhen,
+  type TestArchive,
+} from "./archive.test-kit.ts";
+
+const DEMOTED = { code: "DEMOTED" };
+
+/** Copies the disks of stopped nodes. @returns a function that stops them and puts those back */
+async function snapshotDisks(
+  archive: TestArchive,
+  nodes: readonly TestNode[],
+): Promise<() => Promise<void>> {
+  const copyOf = (node: TestNode): string => join(archive.directory, `disk-${nodes.indexOf(node)}`);
+  const whileStopped = async (change: (node: TestNode) => void): Promise<void> => {
+    await Promise.all(nodes.map((node) => node.kill()));
+    for (const node of nodes) change(node);
+    for (const node of nodes) node.start();
+  };
+  await whileStopped((node) => cpSync(node.dataDir, copyOf(node), { recursive: true }));
+  return () =>
+    whileStopped((node) => {
+      rmSync(node.dataDir, { recursive: true });
+      cpSync(copyOf(node), node.dataDir, { recursive: true });
+    });
+}
+
+scenario("a rolled-back disk begins a new timeline, unless it was replaced", async (archive) => {
+  const site = await archive.start({ settings: { backup: { name: "shop", namespace: "team-a" } } });
+  const common = await site.save("old");
+  const rollBack = await snapshotDisks(archive, [site.node]);
+  const lost = await site.save("order");
+  await rollBack();
+  const next = await site.save("new");
+  assert.ok(next > lost, "a revision was used twice");
+  await assert.rejects(site.client.get("old", { revision: lost }), { code: "REVISION_COMPACTED" });
+  assert.deepEqual(await archive.dump(lost), { old: "", order: "" });
+  assert.deepEqual(await archive.dump(), { old: "", new: "" });
+  const [first, second] = await archive.list();
+  assert.partialDeepStrictEqual(second, {
+    ...{ timeline: (await site.client.admin.backupStatus()).timeline, origin: "branch" },
+    ...{ name: "shop", namespace: "team-a", parent: first?.timeline, parentRevision: common },
+  });
+
+  await site.node.kill();
+  await archive.run("plan", "--promote", "forced");
+  site.node.start();
+  await assert.rejects(site.client.put("late", ""), DEMOTED);
+  await assert.rejects(site.client.admin.promoteCluster({ force: true }), /has taken over/);
+  await assert.rejects(archive.run("plan", "--allow-empty"), /TIMELINE_REPLACED/);
+  await rollBack();
+  await assert.rejects(site.client.put("late", ""), DEMOTED);
+  await archive.restore(site);
+  await assert.rejects(site.client.put("late", ""), DEMOTED);
+  await site.client.admin.promoteCluster();
+  assert.ok((await site.client.put("copy", "")).revision > next);
+});
+
+scenario("all shards leave a timeline if one shard's disk was rolled back", async (archive) => {
+  const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
+  archive.clusters.push(...store.shards);
+  for (const shard of store.shards) await shard.form();
+  await store.configure();
+  await store.move("b/", 1);
+  const site = new Site(store.shard(0));
+  await site.save("b/old");
+  const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
+  const lost = await site.save("b/order");
+  await rollBack();
+  await statusWhen(site.client, "it branches", ({ parent }) => parent?.origin === "branch");
+  await site.client.put("a/new", "");
+  await site.save("b/new");
+  assert.deepEqual(await archive.dump(lost), { "b/old": "", "b/order": "" });
+  assert.deepEqual(await archive.dump(), { "a/new": "", "b/new": "", "b/old": "" });
+  assert.equal((await archive.list()).length, 2);
+});
+
+scenario("a demotion ends only once the archive has its cancellation", async (archive) => {
+  const { client } = await archive.start();
+  await client.admin.demoteCluster();
+  await archived(client, 1, Date.now());
+  renameSync(archive.root, `${archive.root}-unreachable`);
+  writeFileSync(archive.root, "");
+  await assert.rejects(client.admin.promoteCluster({ timeoutMs: 2000 }), /ENOTDIR|EEXIST/);
+  await assert.rejects(client.put("order", ""), DEMOTED);
+  const { url } = archive;
+  archive.url += "-unreachable";
+  const { promotion } = await archive.run<RestorePlan>("plan", "--promote", "planned");
+  assert.equal(promotion?.lostMsMax, 0);
+  archive.url = url;
+  rmSync(archive.root);
+  renameSync(`${archive.root}-unreachable`, archive.root);
+  await statusWhen(client, "it's fenced", ({ shards }) => shards[0]?.demotion === "replaced");
+  assert.deepEqual(await contentsOf(client), {});
+});
+
+scenario("two clusters that write to one archive report each other", async (archive) => {
+  const real = await archive.start();
+  await archive.start({ settings: { backup: { name: "drill" } } });
+  await statusWhen(real.client, "it warns", (one) => one.otherTimelines[0]?.name === "drill");
+});
