@@ -398,12 +398,13 @@ spec:
                               maxLength: 64
                             toTime:
                               type: string
-                              description: "Restore the state at this time. Left out: the latest state."
+                              description: "Restore the state at this time, or at an age such as `15m`, which counts back from the
+                                creation of the KVCluster. Left out: the latest state."
                               minLength: 1
                               maxLength: 64
                               x-kubernetes-validations:
-                                - rule: self.matches('^[0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})$')
-                                  message: must be a time with an offset, such as 2026-05-04T13:59:00Z
+                                - rule: self.matches('^([0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})|([0-9]+[smhd])+)$')
+                                  message: must be a time with an offset, such as 2026-05-04T13:59:00Z, or an age such as 15m
                             toRevision:
                               type: integer
                               description: Restore the state after this revision.

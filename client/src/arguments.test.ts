@@ -177,6 +177,7 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "admin.cancelMove": onlyOptions,
   "admin.backupStatus": onlyOptions,
   "admin.startFullBackup": onlyOptions,
+  "admin.flushBackup": onlyOptions,
   "admin.demoteCluster": onlyOptions,
   "admin.promoteCluster": onlyOptions,
   "admin.configureShards": [[slot("body", {}), options]],

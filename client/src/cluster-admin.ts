@@ -383,6 +383,17 @@ export class ClusterAdmin {
   }
 
   /**
+   * Asks each shard to archive everything up to now, and then to list the archive again. That has
+   * ended when `isFlushing` is false.
+   *
+   * @example
+   * await client.admin.flushBackup();
+   */
+  async flushBackup(options: CallOptions = {}): Promise<BackupStatus> {
+    return decodeBackupStatus(await this.#post("/v1/backup/flush", null, options));
+  }
+
+  /**
    * Requests a full backup of every shard. It has ended when `runningFull` is null again.
    *
    * @throws BACKUP_DISABLED if the nodes have no archive.

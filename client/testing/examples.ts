@@ -199,6 +199,9 @@ async () => {
 console.log((await client.admin.backupStatus()).periods);
 },
 async () => {
+await client.admin.flushBackup();
+},
+async () => {
 await client.admin.startFullBackup();
 },
 async () => {

@@ -6622,6 +6622,7 @@ paths:
                         - clusterId
                         - isEnabled
                         - isListed
+                        - isFlushing
                         - demotedAt
                         - demotion
                         - revision
@@ -6646,6 +6647,304 @@ paths:
                         isEnabled:
                           type: boolean
                         isListed:
+                          type: boolean
+                        isFlushing:
+                          type: boolean
+                        demotedAt:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        demotion:
+                          enum:
+                            - none
+                            - demoted
+                            - canceling
+                            - replaced
+                        revision:
+                          type: integer
+                          minimum: 0
+                        archivedRevision:
+                          type: integer
+                          minimum: 0
+                        lagMs:
+                          type: integer
+                          minimum: 0
+                        logShare:
+                          type: number
+                        isRestorable:
+                          type: boolean
+                        periods:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - from
+                              - to
+                            properties:
+                              from:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                              to:
+                                type: object
+                                required:
+                                  - revision
+                                  - timeMs
+                                properties:
+                                  revision:
+                                    type: integer
+                                    minimum: 0
+                                  timeMs:
+                                    type: integer
+                                    minimum: 0
+                        fullBackups:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - revision
+                              - timeMs
+                              - bytes
+                            properties:
+                              revision:
+                                type: integer
+                                minimum: 0
+                              timeMs:
+                                type: integer
+                                minimum: 0
+                              bytes:
+                                type: integer
+                                minimum: 0
+                        nextFullMs:
+                          anyOf:
+                            - type: integer
+                              minimum: 0
+                            - type: "null"
+                        runningFull:
+                          anyOf:
+                            - type: object
+                              required:
+                                - bytes
+                                - totalBytes
+                              properties:
+                                bytes:
+                                  type: integer
+                                  minimum: 0
+                                totalBytes:
+                                  type: integer
+                                  minimum: 0
+                            - type: "null"
+                        lastTest:
+                          anyOf:
+                            - type: object
+                              required:
+                                - timeMs
+                                - durationMs
+                                - error
+                              properties:
+                                timeMs:
+                                  type: integer
+                                  minimum: 0
+                                durationMs:
+                                  type: integer
+                                  minimum: 0
+                                error:
+                                  type: string
+                            - type: "null"
+                        keysNeeded:
+                          type: array
+                          items:
+                            type: string
+                        hasKeyRecovery:
+                          type: boolean
+                        problems:
+                          type: array
+                          items:
+                            type: object
+                            required:
+                              - task
+                              - code
+                              - message
+                            properties:
+                              task:
+                                enum:
+                                  - log
+                                  - full
+                                  - list
+                                  - delete
+                              code:
+                                type: string
+                              message:
+                                type: string
+        default:
+          description: A problem document (RFC 9457)
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /v1/backup/flush:
+    post:
+      operationId: postV1BackupFlush
+      summary: Archive everything up to now, and list the archive again
+      description: Requires the verb `admin`.
+      parameters:
+        - schema:
+            type: integer
+            minimum: 1
+          in: query
+          name: timeout
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 1
+          in: header
+          name: X-KV-Timeout-Ms
+          required: false
+          description: Request deadline in milliseconds
+        - schema:
+            type: integer
+            minimum: 0
+            maximum: 999999999
+          in: header
+          name: X-KV-Elapsed-Ms
+          required: false
+          description: "Set by proxies: milliseconds already spent, which reduce the deadline"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                description: OK
+                type: object
+                required:
+                  - timeline
+                  - parent
+                  - otherTimelines
+                  - periods
+                  - shards
+                properties:
+                  timeline:
+                    type: string
+                  parent:
+                    anyOf:
+                      - type: object
+                        required:
+                          - revision
+                          - timeMs
+                          - timeline
+                          - origin
+                        properties:
+                          revision:
+                            type: integer
+                            minimum: 0
+                          timeMs:
+                            type: integer
+                            minimum: 0
+                          timeline:
+                            type: string
+                          origin:
+                            enum:
+                              - blank
+                              - restore
+                              - promotion
+                              - snapshot
+                              - recovery
+                              - branch
+                      - type: "null"
+                  otherTimelines:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - timeline
+                        - name
+                        - namespace
+                      properties:
+                        timeline:
+                          type: string
+                        name:
+                          type: string
+                        namespace:
+                          type: string
+                  periods:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - from
+                        - to
+                      properties:
+                        from:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                        to:
+                          type: object
+                          required:
+                            - revision
+                            - timeMs
+                          properties:
+                            revision:
+                              type: integer
+                              minimum: 0
+                            timeMs:
+                              type: integer
+                              minimum: 0
+                  shards:
+                    type: array
+                    items:
+                      type: object
+                      required:
+                        - shard
+                        - clusterId
+                        - isEnabled
+                        - isListed
+                        - isFlushing
+                        - demotedAt
+                        - demotion
+                        - revision
+                        - archivedRevision
+                        - lagMs
+                        - logShare
+                        - isRestorable
+                        - periods
+                        - fullBackups
+                        - nextFullMs
+                        - runningFull
+                        - lastTest
+                        - keysNeeded
+                        - hasKeyRecovery
+                        - problems
+                      properties:
+                        shard:
+                          type: integer
+                          minimum: 0
+                        clusterId:
+                          type: string
+                        isEnabled:
+                          type: boolean
+                        isListed:
+                          type: boolean
+                        isFlushing:
                           type: boolean
                         demotedAt:
                           anyOf:
@@ -6915,6 +7214,7 @@ paths:
                         - clusterId
                         - isEnabled
                         - isListed
+                        - isFlushing
                         - demotedAt
                         - demotion
                         - revision
@@ -6939,6 +7239,8 @@ paths:
                         isEnabled:
                           type: boolean
                         isListed:
+                          type: boolean
+                        isFlushing:
                           type: boolean
                         demotedAt:
                           anyOf:
@@ -7208,6 +7510,7 @@ paths:
                         - clusterId
                         - isEnabled
                         - isListed
+                        - isFlushing
                         - demotedAt
                         - demotion
                         - revision
@@ -7232,6 +7535,8 @@ paths:
                         isEnabled:
                           type: boolean
                         isListed:
+                          type: boolean
+                        isFlushing:
                           type: boolean
                         demotedAt:
                           anyOf:
@@ -7508,6 +7813,7 @@ paths:
                         - clusterId
                         - isEnabled
                         - isListed
+                        - isFlushing
                         - demotedAt
                         - demotion
                         - revision
@@ -7532,6 +7838,8 @@ paths:
                         isEnabled:
                           type: boolean
                         isListed:
+                          type: boolean
+                        isFlushing:
                           type: boolean
                         demotedAt:
                           anyOf:

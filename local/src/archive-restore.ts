@@ -4,13 +4,14 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { RestorePlan } from "@kvcluster/protocol";
+import { describePoint, type RestorePlan } from "@kvcluster/protocol";
 import {
   archiveUrlOf,
   checkArchive,
   recordArchive,
   recoveryKeyOf,
   storeNameOf,
+  warnIfUnarchived,
 } from "./archiving.ts";
 import { runBackupTool } from "./backup-tool.ts";
 import type { ClusterDirectory } from "./cluster-directory.ts";
@@ -19,6 +20,7 @@ import { LaunchError, messageOf } from "./launch-error.ts";
 import { describeNode, SHARDS_MAX, shardDirectory } from "./launch-settings.ts";
 import { writeNodeConfig } from "./node-config.ts";
 import { commit, type RecoveryParts, UNFINISHED } from "./recovery.ts";
+import { BEHIND, describeStandby, readPoint } from "./standby-status.ts";
 
 const PLAN_FILE = "promotion.json";
 const POLL_MS = 250;
@@ -55,6 +57,7 @@ export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   if (follows) await follow(source, plan);
   else {
     print(`Restoring timeline ${plan.timeline} from ${url}`);
+    print(`The archive ends at ${describePoint(plan.latest)}`);
     await finish(source, plan, []);
     if (plan.readOnlyReason !== undefined) {
       print(`This cluster is read-only, because ${plan.readOnlyReason}.`);
@@ -93,6 +96,8 @@ async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePla
     const lines = [
       `the archive can't be restored: ${message}`,
       /^\w*KEY/.test(message) && "Set RECOVERY_KEY to the file with the archive's recovery key.",
+      /^ARCHIVE_GAP.*restore to/.test(message) &&
+        "Set RESTORE to the archive's URL, and RESTORE_TO to that point.",
       /^TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(message) && "Choose a timeline with RESTORE_TIMELINE.",
       /^TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(message) &&
         "Set FOLLOW to the primary's archive for a standby, or RESTORE for an explicit restore.",
@@ -155,6 +160,7 @@ async function follow(source: Source, first: RestorePlan): Promise<void> {
   print(`Following ${url} as a standby. It serves no requests.`);
   print("To switch, run `npx kv demote` for the primary, and then:");
   print(`  KV_DATA=${directory.path} npx kv promote    (with --force if the primary is lost)`);
+  warnIfUnarchived(source);
   const ended = new AbortController();
   const parts = { ...source, signal: AbortSignal.any([source.signal, ended.signal]) };
   const statusFiles = shards.map((shard) => join(directory.path, UNFINISHED, `status-${shard}`));
@@ -185,13 +191,12 @@ async function reportStatus(
   { directory, print, signal }: Source,
   files: readonly string[],
 ): Promise<void> {
-  let wasCaughtUp = false;
+  let shown = BEHIND.state;
   const check = (): Promise<true | null> => {
     if (existsSync(join(directory.path, PLAN_FILE))) return Promise.resolve(true);
-    const isCaughtUp = files.every((file) => existsSync(file));
-    if (isCaughtUp !== wasCaughtUp)
-      print(`The standby ${isCaughtUp ? "has caught up with" : "is behind"} the archive`);
-    wasCaughtUp = isCaughtUp;
+    const { state, line } = describeStandby(files.map(readPoint), Date.now());
+    if (state !== shown) print(line);
+    shown = state;
     return Promise.resolve(null);
   };
   await poll(check, { everyMs: POLL_MS, withinMs: Number.POSITIVE_INFINITY, signal });

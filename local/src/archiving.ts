@@ -5,17 +5,11 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { basename, dirname } from "node:path";
-import type { KVStoreClient } from "@kvcluster/client";
 import type { StoreName } from "@kvcluster/protocol";
 import { runBackupTool } from "./backup-tool.ts";
-import { poll } from "./formation.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
+import { shellWord } from "./lost-data.ts";
 import type { RecoveryParts } from "./recovery.ts";
-
-/** Two uploads at the default interval, and the time that idle shards need to advance. */
-const FLUSH_MS_MAX = 12_000;
-const STATUS_MS_MAX = 3_000;
-const POLL_MS = 100;
 
 /** Where this run archives to; null if it doesn't. */
 export function archiveUrlOf({ settings, directory }: RecoveryParts): string | null {
@@ -53,7 +47,15 @@ export async function recordArchive(parts: RecoveryParts): Promise<void> {
   const known = settings.recoveryKeyFile === null ? directory.record.archive?.recipient : undefined;
   const archive = url === null ? null : { url, recipient: known ?? (await findRecipient(parts)) };
   const recoveryKeyFile = settings.recoveryKeyFile ?? directory.record.recoveryKeyFile;
-  directory.update({ archive, recoveryKeyFile });
+  const source = settings.restoreUrl ?? settings.followUrl ?? settings.restoreFile;
+  const isDecided = archive !== null || settings.archive === "off";
+  const isNew = directory.record.clusterId === null;
+  const unarchivedSource = isDecided
+    ? null
+    : isNew
+      ? (source ?? directory.record.standby?.url ?? null)
+      : directory.record.unarchivedSource;
+  directory.update({ archive, recoveryKeyFile, unarchivedSource });
 }
 
 async function findRecipient(parts: RecoveryParts): Promise<string> {
@@ -102,31 +104,11 @@ export function withArchive(parts: RecoveryParts): NodeJS.ProcessEnv {
   };
 }
 
-/**
- * Waits until the store's present revision is restorable. Nodes flush when they stop, but that
- * doesn't finish a first full backup, or advance idle shards to the revision of the others.
- * @returns a line for the user
- */
-export async function awaitArchived(client: KVStoreClient): Promise<string> {
-  const incomplete = (why: string): string =>
-    `The archive may lack the last writes until the next start: ${why}`;
-  let revision: number | undefined;
-  const check = async (): Promise<string | null> => {
-    const { shards } = await client.admin.backupStatus({ timeoutMs: STATUS_MS_MAX });
-    revision ??= Math.max(...shards.map((shard) => shard.revision));
-    const archived = shards.map((shard) => (shard.isRestorable ? shard.archivedRevision : -1));
-    if (Math.min(...archived) >= revision)
-      return `The archive has all writes, up to revision ${revision}`;
-    const problem = shards
-      .flatMap(({ problems }) => problems)
-      .find(({ task }) => task !== "delete");
-    return problem === undefined ? null : incomplete(`${problem.code}: ${problem.message}`);
-  };
-  try {
-    const { signal } = new AbortController();
-    const outcome = await poll(check, { everyMs: POLL_MS, withinMs: FLUSH_MS_MAX, signal });
-    return outcome.type === "found" ? outcome.value : incomplete("the upload hasn't finished");
-  } catch (error) {
-    return incomplete(messageOf(error));
-  }
+/** A store that came from a backup should have backups, so every start says that it has none. */
+export function warnIfUnarchived({ directory, print }: RecoveryParts): void {
+  const source = directory.record.unarchivedSource;
+  if (source === null) return;
+  const url = source.includes("://") ? shellWord(source) : "URL";
+  print("Warning: this cluster runs without backups, because ARCHIVE isn't set.");
+  print(`  Start it with ARCHIVE=${url} to archive its writes, or with ARCHIVE=off for a drill.`);
 }

@@ -33,6 +33,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import { type LaunchSettings, type LocalNode, shardDirectory } from "./launch-settings.ts";
+import { adviseWithoutData } from "./lost-data.ts";
 import { writePrivateFile } from "./private-files.ts";
 
 const RECORD_FORMAT = "kvcluster.io/local-cluster";
@@ -52,6 +53,10 @@ export interface ClusterRecord {
   readonly peerPortBase: number;
   /** Where the nodes archive to, and the recovery key's public key. `kv backup` reads this, too. */
   readonly archive: { readonly url: string; readonly recipient: string } | null;
+  /** The timeline that the cluster last reported; null before that. `kv backup` reads it. */
+  readonly timeline: string | null;
+  /** What a restore or a standby began with, until ARCHIVE names an archive or is "off". */
+  readonly unarchivedSource: string | null;
   /** The last RECOVERY_KEY; null for the one in `secrets/`. */
   readonly recoveryKeyFile: string | null;
   /** What a standby follows, until its nodes serve. The timeline is empty unless it was named. */
@@ -60,6 +65,10 @@ export interface ClusterRecord {
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 1;
+}
+
+function isTextOrNull(value: unknown): value is string | null {
+  return value === null || typeof value === "string";
 }
 
 function hasTexts<Name extends string>(
@@ -85,19 +94,22 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
   }
   const { format, version, createdAt, clusterId, nodes, shards = 1, peerPortBase } = document;
   const { archive = null, recoveryKeyFile = null, standby = null } = document;
+  const { timeline = null, unarchivedSource = null } = document;
   if (format !== RECORD_FORMAT) return { error: 'unknown "format"' };
   if (version !== 1) return { error: `unsupported version ${String(version)} (expected 1)` };
   const isWhole =
     typeof createdAt === "string" &&
-    (clusterId === null || typeof clusterId === "string") &&
+    isTextOrNull(clusterId) &&
     isCount(nodes) &&
     isCount(shards) &&
     isCount(peerPortBase) &&
     (archive === null || hasTexts(archive, ["url", "recipient"])) &&
-    (recoveryKeyFile === null || typeof recoveryKeyFile === "string") &&
+    isTextOrNull(timeline) &&
+    isTextOrNull(unarchivedSource) &&
+    isTextOrNull(recoveryKeyFile) &&
     (standby === null || hasTexts(standby, ["url", "timeline"]));
   if (!isWhole) return { error: "a field is missing or damaged" };
-  const backups = { archive, recoveryKeyFile, standby };
+  const backups = { archive, timeline, unarchivedSource, recoveryKeyFile, standby };
   return { format, version, createdAt, clusterId, nodes, shards, peerPortBase, ...backups };
 }
 
@@ -212,7 +224,10 @@ export class ClusterDirectory {
   }
 
   update(change: Partial<Omit<ClusterRecord, "format" | "version" | "createdAt">>): void {
-    this.#record = { ...this.#record, ...change };
+    const { clusterId = this.#record.clusterId } = change;
+    // A recovery or a restore makes a new cluster, which has yet to report its timeline.
+    const timeline = clusterId === this.#record.clusterId ? this.#record.timeline : null;
+    this.#record = { ...this.#record, timeline, ...change };
     writeRecord(this.path, this.#record);
   }
 
@@ -290,15 +305,15 @@ export function openClusterDirectory(
   const names = listDirectory(path);
   const isWhole = names.includes(RECORD_FILE);
   if (isWhole) assertSupported(path);
-  else assertEmptyOrBegun(path, names);
+  else assertEmptyOrBegun(settings, names);
   const lock = lockDirectory(path);
   try {
     const notices: string[] = [];
     if (!isWhole && names.includes(SECRETS_DIRECTORY)) {
       notices.push(`${path} was partly initialized by an interrupted start; finishing it`);
     }
-    const record = isWhole ? readRecord(path) : makeRecord(settings, nodesDefault);
-    if (isWhole) assertSecrets(path);
+    const record = isWhole ? readRecord(settings) : makeRecord(settings, nodesDefault);
+    if (isWhole) assertSecrets(settings, record);
     else makeSecrets(path);
     if (!isWhole) writeRecord(path, record);
     const { policies } = secretFilesOf(path);
@@ -335,12 +350,19 @@ function assertSupported(path: string): void {
   );
 }
 
-function assertEmptyOrBegun(path: string, names: readonly string[]): void {
+/** For a file that is missing or damaged. @param record null: it can't be read */
+function otherwise(settings: LaunchSettings, record: ClusterRecord | null): string {
+  const advice = adviseWithoutData({ settings, record, secrets: secretFilesOf(settings.dataDir) });
+  return `Put it back from a copy if you have one.\n${advice}`;
+}
+
+function assertEmptyOrBegun(settings: LaunchSettings, names: readonly string[]): void {
+  const path = settings.dataDir;
   const nodes = names.filter((name) => NODE_DIRECTORY.test(name));
   if (nodes.length > 0) {
     throw new LaunchError(
       `${path} holds ${nodes.join(", ")} but no ${RECORD_FILE}: it is half-written or damaged.\n` +
-        `Restore ${RECORD_FILE}, or move the directory away to start over.`,
+        otherwise(settings, null),
     );
   }
   const foreign = names.filter((name) => !EARLY_NAMES.includes(name));
@@ -354,14 +376,11 @@ function assertEmptyOrBegun(path: string, names: readonly string[]): void {
   );
 }
 
-function readRecord(path: string): ClusterRecord {
-  const file = join(path, RECORD_FILE);
+function readRecord(settings: LaunchSettings): ClusterRecord {
+  const file = join(settings.dataDir, RECORD_FILE);
   const decoded = decodeClusterRecord(readFileSync(file, "utf8"));
   if (!("error" in decoded)) return decoded;
-  throw new LaunchError(
-    `${file} cannot be read: ${decoded.error}.\n` +
-      "Restore it from a copy, or move the directory away to start over.",
-  );
+  throw new LaunchError(`${file} cannot be read: ${decoded.error}.\n${otherwise(settings, null)}`);
 }
 
 function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterRecord {
@@ -374,6 +393,8 @@ function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterReco
     shards: 1,
     peerPortBase: settings.peerPortBase,
     archive: null,
+    timeline: null,
+    unarchivedSource: null,
     recoveryKeyFile: null,
     standby: null,
   };
@@ -397,8 +418,8 @@ function newKeyRing(): string {
   return `${JSON.stringify({ version: 1, id, active: "key-1", keys }, null, 2)}\n`;
 }
 
-function assertSecrets(path: string): void {
-  const { tokenSecret, peerSecret, keyRing } = secretFilesOf(path);
+function assertSecrets(settings: LaunchSettings, record: ClusterRecord): void {
+  const { tokenSecret, peerSecret, keyRing } = secretFilesOf(settings.dataDir);
   const missing = [
     [tokenSecret, "tokens cannot be checked"],
     [peerSecret, "the nodes cannot authenticate each other"],
@@ -406,7 +427,5 @@ function assertSecrets(path: string): void {
   ].filter(([file = ""]) => !existsSync(file));
   if (missing.length === 0) return;
   const lines = missing.map(([file, why]) => `${file} is missing: without it ${why}.`);
-  throw new LaunchError(
-    `${lines.join("\n")}\nRestore it from a copy, or move ${path} away to start over.`,
-  );
+  throw new LaunchError(`${lines.join("\n")}\n${otherwise(settings, record)}`);
 }

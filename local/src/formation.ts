@@ -84,6 +84,8 @@ export interface FormationParts {
   /** As recorded when node 1 was bootstrapped; null before. */
   readonly clusterId: string | null;
   readonly onBootstrapped: (clusterId: string) => void;
+  /** What to do if no node has data. */
+  readonly adviseWithoutData: () => string;
   readonly print: (line: string) => void;
   /** At the first start a process that dies will not get better; later it is started again. */
   readonly deadIsFatal: boolean;
@@ -241,7 +243,8 @@ export class Formation {
       throw new LaunchError(
         `the data of every node${shard ? ` of shard ${shard}` : ""} is gone, ` +
           `although cluster ${this.#clusterId} was created here.\n` +
-          "Restore the node directories, or move the whole data directory away to start over.",
+          "Put the node directories back if you still have them.\n" +
+          this.#parts.adviseWithoutData(),
       );
     }
     const { node } = first.process;

@@ -1,5 +1,6 @@
 /** The environment that `make run` reads: how many nodes, which ports, which directory. Pure. */
 import { resolve } from "node:path";
+import { formatTarget, parseTarget, TARGET_FORMS } from "@kvcluster/protocol";
 import { LaunchError } from "./launch-error.ts";
 
 /** Each is null if its variable isn't set. */
@@ -53,7 +54,7 @@ const variables = {
   BALANCER_PORT: "port of the load balancer (default 6500)",
   ARCHIVE: "file:///DIR or s3://BUCKET/PREFIX for continuous backups; kept until ARCHIVE=off",
   RESTORE: "backup file or archive URL to restore; KV_DATA must not have a cluster",
-  RESTORE_TO: "revision, or time with an offset, to restore an archive to (default latest)",
+  RESTORE_TO: "revision, time, or age such as 15m, to restore an archive to (default latest)",
   RESTORE_TIMELINE: "timeline to restore or follow, if the archive has several",
   FOLLOW: "archive URL to follow as a standby, until `kv promote`",
   RECOVERY_KEY: "file with the archive's recovery key (default: secrets/recovery-key.txt)",
@@ -92,7 +93,14 @@ function checkUrl(name: LaunchVariable, text: string | null): string | null {
   throw new LaunchError(`${name} must be like file:///ABSOLUTE/PATH or s3://BUCKET/PREFIX`);
 }
 
-function readBackupSettings(env: Environment, cwd: string): BackupSettings {
+/** Turns an age into a time, so that it doesn't move while the cluster starts. */
+function pinPoint(text: string, nowMs: number): string {
+  const target = parseTarget(text, nowMs);
+  if (target !== null) return formatTarget(target);
+  throw new LaunchError(`RESTORE_TO must be ${TARGET_FORMS}, not ${JSON.stringify(text)}`);
+}
+
+function readBackupSettings(env: Environment, cwd: string, nowMs: number): BackupSettings {
   const read = (name: LaunchVariable): string | null => env[name]?.trim() || null;
   // The nodes' own setting must not get around the check for an archive that isn't empty.
   const archive = read("ARCHIVE") ?? (env["KVCLUSTER_BACKUP_URL"] || null);
@@ -110,7 +118,7 @@ function readBackupSettings(env: Environment, cwd: string): BackupSettings {
     archive: archive === "off" ? archive : checkUrl("ARCHIVE", archive),
     restoreFile: restore === null || restoreUrl !== null ? null : resolve(cwd, restore),
     restoreUrl,
-    restoreTo,
+    restoreTo: restoreTo === null ? null : pinPoint(restoreTo, nowMs),
     followUrl,
     timeline,
     recoveryKeyFile: recoveryKey === null ? null : resolve(cwd, recoveryKey),
@@ -120,7 +128,11 @@ function readBackupSettings(env: Environment, cwd: string): BackupSettings {
 const base: Bounds = { min: 1, max: 65_535 - NODES_MAX };
 
 /** @throws LaunchError naming the variable */
-export function readLaunchSettings(env: Environment, cwd: string): LaunchSettings {
+export function readLaunchSettings(
+  env: Environment,
+  cwd: string,
+  nowMs: number = Date.now(),
+): LaunchSettings {
   const directory = env["KV_DATA"]?.trim() ?? "";
   return {
     nodes: readNumber(env, "NODES", { min: 1, max: NODES_MAX }),
@@ -131,7 +143,7 @@ export function readLaunchSettings(env: Environment, cwd: string): LaunchSetting
     metricsPortBase: readNumber(env, "METRICS_PORT_BASE", base) ?? 8_000,
     etcdPortBase: readNumber(env, "ETCD_PORT_BASE", base) ?? 2_379,
     balancerPort: readNumber(env, "BALANCER_PORT", { min: 1, max: 65_535 }) ?? 6_500,
-    ...readBackupSettings(env, cwd),
+    ...readBackupSettings(env, cwd, nowMs),
     recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,
     showsSamples: env["SAMPLES"] ? readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1 : null,

@@ -7,7 +7,8 @@ import type { CertificatePair } from "@kvcluster/certificates";
 import { KVStoreClient, mintToken, readSecret } from "@kvcluster/client";
 import type { ShardAddress } from "@kvcluster/protocol";
 import { endStandby, hasCluster, prepareArchive } from "./archive-restore.ts";
-import { awaitArchived, withArchive } from "./archiving.ts";
+import { ArchiveWatch } from "./archive-watch.ts";
+import { warnIfUnarchived, withArchive } from "./archiving.ts";
 import { Balancer } from "./balancer/balancer.ts";
 import { EtcdRelay } from "./balancer/etcd-relay.ts";
 import { renewPeerCertificates, startTls, stopTls } from "./certificates.ts";
@@ -23,6 +24,7 @@ import {
   NODES_DEFAULT,
   shardDirectory,
 } from "./launch-settings.ts";
+import { adviseWithoutData } from "./lost-data.ts";
 import { defaultNodeProcessLimits, NodeProcess, stopOrphans } from "./node-process.ts";
 import { assertDistinct, assertFree, neededPorts } from "./ports.ts";
 import { writePrivateFile } from "./private-files.ts";
@@ -60,6 +62,7 @@ export class Launcher {
     onUsed: () => this.#parts.print(`New link: ${this.consoleLink}`),
   });
   #balancer: Balancer | null = null;
+  #archiveWatch: ArchiveWatch | null = null;
   #relay: EtcdRelay | null = null;
   #certificate: CertificatePair | null = null;
   #tokenTimer: NodeJS.Timeout | null = null;
@@ -149,7 +152,8 @@ export class Launcher {
     if (this.#isSharded) await this.#startShards(directory);
     else await this.#startBalancer();
     endStandby(directory);
-    if (directory.record.archive !== null) print(`Archiving to ${directory.record.archive.url}`);
+    warnIfUnarchived(this.#recoveryParts);
+    await this.#archiveWatch?.start();
   }
 
   /** @param restored the number of shards in a backup that is about to be restored */
@@ -195,7 +199,10 @@ export class Launcher {
       const { shards } = await resharding.status();
       if (shards.length > known) {
         const missing = shardDirectory(directory.path, known);
-        throw new LaunchError(`the store has ${shards.length} shards, but ${missing} is missing`);
+        throw new LaunchError(
+          `the store has ${shards.length} shards, but ${missing} is missing.\n` +
+            this.#adviseWithoutData(),
+        );
       }
       // A formation that knows its cluster ID never bootstraps.
       for (const { number, clusterId } of shards.slice(1)) this.#clusterIds.set(number, clusterId);
@@ -266,17 +273,23 @@ export class Launcher {
     // The caller of `start` gets its error. Here it only has to be finished.
     await Promise.allSettled([this.#starting, this.#forming]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
-    if (this.#balancer !== null && this.#directory?.record.archive) await this.#awaitArchived();
+    await this.#archiveWatch?.finish();
     await Promise.all([...this.#processes.values()].map((process) => process.stop()));
     this.#directory?.release();
     this.#directory = null;
   }
 
-  async #awaitArchived(): Promise<void> {
+  #watchArchive(): void {
+    const directory = this.#openDirectory;
+    if (directory.record.archive === null) return;
     const endpoints = this.#processesOf(0).map(({ node }) => node.clientAddress);
     const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
-    this.#parts.print(await awaitArchived(client));
-    await client.close();
+    this.#archiveWatch = new ArchiveWatch({ ...this.#recoveryParts, client });
+  }
+
+  #adviseWithoutData(): string {
+    const { record, secrets } = this.#openDirectory;
+    return adviseWithoutData({ settings: this.#parts.settings, record, secrets });
   }
 
   /** Puts a backup into the first node; the others join it and receive its state. */
@@ -402,6 +415,7 @@ export class Launcher {
         if (shard === 0) directory.update({ clusterId });
         else this.#clusterIds.set(shard, clusterId);
       },
+      adviseWithoutData: () => this.#adviseWithoutData(),
       print: this.#parts.print,
       deadIsFatal,
       limits: defaultFormationLimits,
@@ -457,6 +471,7 @@ export class Launcher {
       throw new LaunchError(`port ${settings.balancerPort}, the balancer's port, is in use`);
     }
     this.#balancer = balancer;
+    this.#watchArchive();
     this.#relay = new EtcdRelay({
       host: LOCAL_HOST,
       port: settings.etcdPortBase,

@@ -22,6 +22,7 @@ import {
   type LocalNode,
   shardDirectory,
 } from "./launch-settings.ts";
+import { adviseWithoutData } from "./lost-data.ts";
 import { byLogEnd, type LogEnd } from "./lost-quorum.ts";
 import { writeNodeConfig } from "./node-config.ts";
 import { writePrivateFile } from "./private-files.ts";
@@ -52,7 +53,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   if (survivor === undefined) {
     throw new LaunchError(
       `no node has usable data of cluster ${directory.record.clusterId}. Nothing was changed.\n` +
-        "Restore a backup instead: see docs/operations/backup.md.",
+        adviseWithoutData({ settings, record: directory.record, secrets: directory.secrets }),
     );
   }
   if (directory.shardNumbers().length > 0) return await recoverShards(parts, survivor);

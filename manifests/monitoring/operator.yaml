@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart b5a9766da5a14e0e3e83767546b10b54
+# chart 301acd0eaef9e7018206d7a5a6eca387
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -10,29 +10,11 @@ export interface RestorePoint {
   readonly timeMs: number;
 }
 
-/** A point as text for people. */
-export function describePoint({ revision, timeMs }: RestorePoint): string {
-  return `revision ${revision} (${new Date(timeMs).toISOString()})`;
-}
-
 /** The store that writes a timeline: a KVCluster, or the data directory and host of `make run`. */
 export interface StoreName {
   /** Empty if the nodes have no `backup.name`. */
   readonly name: string;
   readonly namespace: string;
-}
-
-/** A timeline without a new object for this long has no running cluster, not even an idle one. */
-export const TIMELINE_ACTIVE_MS = 180_000;
-
-/** A timeline as text for people: its ID, and its store if that is known. */
-export function describeTimeline({
-  id,
-  name,
-  namespace,
-}: StoreName & { readonly id: string }): string {
-  const store = [namespace, name].filter((one) => one !== "").join("/");
-  return `timeline ${id}${store === "" ? "" : ` (${store})`}`;
 }
 
 /** How a timeline began. `snapshot`: from a backup file. `branch`: from an outdated disk. */
@@ -74,6 +56,8 @@ export interface ShardBackupStatus {
   readonly isEnabled: boolean;
   /** False until the leader has listed the archive, and so knows its periods and tests. */
   readonly isListed: boolean;
+  /** Whether the leader is still uploading or listing because of `POST /v1/backup/flush`. */
+  readonly isFlushing: boolean;
   /** The revision at which it became read-only; null if it accepts writes. */
   readonly demotedAt: number | null;
   /**
@@ -134,6 +118,7 @@ export const shardBackupStatusSchema: JsonSchema<ShardBackupStatus> = schemaOf<S
     clusterId: text,
     isEnabled: Type.Boolean(),
     isListed: Type.Boolean(),
+    isFlushing: Type.Boolean(),
     demotedAt: Type.Union([count, Type.Null()]),
     demotion: Type.Enum(["none", "demoted", "canceling", "replaced"]),
     revision: count,
@@ -221,6 +206,22 @@ export interface ArchivedChange extends RestorePoint {
   readonly deletes: number;
   /** The first few. */
   readonly keys: readonly JsonKey[];
+}
+
+/** Output of `changes`. */
+export interface ArchivedChanges {
+  readonly timeline: string;
+  /** The timeline that has the earlier changes, or null. */
+  readonly parent: string | null;
+  /** Exclusive. */
+  readonly from: RestoreTarget;
+  readonly changes: readonly ArchivedChange[];
+  /** How many earlier revisions match, too. */
+  readonly omitted: number;
+  /** Where the archive ends. Later changes may be missing. */
+  readonly end: RestorePoint;
+  /** What the archive lacks of the requested span. `from` is null before the first full backup. */
+  readonly gaps: readonly { readonly from: RestorePoint | null; readonly to: RestorePoint }[];
 }
 
 /** A line that the backup tool writes to standard error with `--progress`. */

@@ -27,12 +27,11 @@ export {
 } from "./access.ts";
 export {
   type ArchivedChange,
+  type ArchivedChanges,
   type BackupProblem,
   type BackupProgress,
   type BackupStatus,
   backupStatusSchema,
-  describePoint,
-  describeTimeline,
   type FullBackupSummary,
   type RestorablePeriod,
   type RestorePlan,
@@ -42,10 +41,17 @@ export {
   type ShardBackupStatus,
   type StoreName,
   shardBackupStatusSchema,
-  TIMELINE_ACTIVE_MS,
   type TimelineOrigin,
   type TimelineSummary,
 } from "./archive.ts";
+export {
+  describePoint,
+  describeTimeline,
+  formatTarget,
+  parseTarget,
+  TARGET_FORMS,
+  TIMELINE_ACTIVE_MS,
+} from "./archive-text.ts";
 export { ARRIVAL_BEAT_MS, ArrivalClock, QUEUED_MS_MAX } from "./arrival-clock.ts";
 export {
   type AuditLineType,

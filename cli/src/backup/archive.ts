@@ -2,14 +2,18 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { formatBytes } from "@kvcluster/client/health";
-import type {
-  ArchivedChange,
-  NodeIdentity,
-  RestorePlan,
-  RestoreTarget,
-  TimelineSummary,
+import {
+  type ArchivedChange,
+  type ArchivedChanges,
+  describePoint,
+  describeTimeline,
+  type NodeIdentity,
+  type RestorePlan,
+  type RestorePoint,
+  type RestoreTarget,
+  TIMELINE_ACTIVE_MS,
+  type TimelineSummary,
 } from "@kvcluster/protocol";
-import { describeTimeline, TIMELINE_ACTIVE_MS } from "@kvcluster/protocol";
 import { type Session, show } from "../session.ts";
 import { assertNamed, parseCount } from "../settings.ts";
 import {
@@ -21,7 +25,9 @@ import {
   originRow,
   printPeriods,
   sharedArchiveWarning,
+  warn,
 } from "./display.ts";
+import { ownReaderFlags } from "./own-timeline.ts";
 import { archiveUrl, parsePoint, readerFlags, type SourceFlags } from "./source.ts";
 import { runTool } from "./tool.ts";
 
@@ -104,16 +110,34 @@ interface ChangesFlags extends SourceFlags {
 }
 
 export async function changes(session: Session, words: Words, flags: ChangesFlags): Promise<void> {
-  type Result = { from: RestoreTarget; changes: ArchivedChange[]; omitted: number };
   assertNamed("--prefix", flags.prefix);
-  const result = await runTool<Result>(session, ["changes", archiveUrl(session, words)], {
-    ...readerFlags(session, flags),
+  const query = {
     from: parsePoint(flags.from, "--from"),
     prefix: session.currentPrefix + (flags.prefix ?? "") || undefined,
     deletes: flags.deletes,
     limit: String(parseCount(flags.limit, "--limit")),
+  };
+  const result = await runTool<ArchivedChanges>(session, ["changes", archiveUrl(session, words)], {
+    ...(await ownReaderFlags(session, words, flags)),
+    ...query,
   });
   if (session.wantsDocuments) return await session.printDocument(result);
+  await printChanges(session, result);
+  const { timeline, parent, gaps, end } = result;
+  for (const { from, to } of gaps) {
+    const span = from === null ? "before" : `between ${describePoint(from)} and`;
+    const earlier = from === null && parent !== null ? `: try --timeline ${parent}` : "";
+    await session.note(`changes ${span} ${describePoint(to)} can't be listed${earlier}`);
+  }
+  await session.note(describeEnd(timeline, end));
+}
+
+function describeEnd(timeline: string, end: RestorePoint): string {
+  const age = formatAge(end.timeMs);
+  return `the archive of timeline ${timeline} ends at ${describePoint(end)}, ${age}`;
+}
+
+async function printChanges(session: Session, result: ArchivedChanges): Promise<void> {
   const last = result.changes.at(-1);
   if (last === undefined)
     return await session.note(`no such changes are archived since ${describeTarget(result.from)}`);
@@ -147,7 +171,8 @@ export async function exportFile(
   if (existsSync(file)) throw new Error(`${file} exists already`);
   const call = ["export", archiveUrl(session, words)];
   type Result = { revision: number; bytes: number };
-  const result = await runTool<Result>(session, call, { ...readerFlags(session, flags), file });
+  const reader = await ownReaderFlags(session, words, flags);
+  const result = await runTool<Result>(session, call, { ...reader, file });
   await session.print(result, `${file}: ${formatBytes(result.bytes)}, revision ${result.revision}`);
 }
 
@@ -170,7 +195,7 @@ export async function restore(session: Session, words: Words, flags: RestoreFlag
   }
   type Result =
     | { isUnused: true }
-    | { identity: NodeIdentity; keys: number; restoredRevision: number };
+    | { identity: NodeIdentity; keys: number; restoredRevision: number; hasArchive: boolean };
   const { config, plan, shards } = flags;
   const result = await runTool<Result>(session, ["restore", url], {
     ...reader,
@@ -182,17 +207,26 @@ export async function restore(session: Session, words: Words, flags: RestoreFlag
     return await session.print(result, "the archive has no data for this node's shard");
   const what = `${countOf(result.keys, "key")} of revision ${result.restoredRevision}`;
   await session.print(result, `restored ${what} as the new cluster ${result.identity.clusterId}`);
+  if (!result.hasArchive)
+    await warn(session, "the new cluster has no backups until you set backup.url for its nodes");
 }
 
 export async function test(session: Session, words: Words, flags: SourceFlags): Promise<void> {
-  type Result = { revision: number; keys: number; durationMs: number };
+  type Result = {
+    timeline: string;
+    end: RestorePoint;
+    revision: number;
+    keys: number;
+    durationMs: number;
+  };
   const call = ["test", archiveUrl(session, words)];
-  const result = await runTool<Result>(session, call, readerFlags(session, flags));
+  const result = await runTool<Result>(session, call, await ownReaderFlags(session, words, flags));
   const what = `${countOf(result.keys, "key")} of revision ${result.revision}`;
   await session.print(
     result,
     `passed: restored and checked ${what} in ${formatDuration(result.durationMs)}`,
   );
+  if (!session.wantsDocuments) await session.note(describeEnd(result.timeline, result.end));
 }
 
 interface PruneFlags {

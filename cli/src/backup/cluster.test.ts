@@ -15,8 +15,10 @@ const healthy: ShardBackupStatus = {
     logShare: 0,
   },
   ...{ periods: [], fullBackups: [], nextFullMs: null, runningFull: null, lastTest: null },
-  ...{ keysNeeded: [], hasKeyRecovery: true, problems: [] },
+  ...{ keysNeeded: [], hasKeyRecovery: true, isFlushing: false, problems: [] },
 };
+
+const store = { timeline: "c", parent: null, otherTimelines: [], periods: [] };
 
 /** @param responses the shards of each response; the last one is repeated */
 async function run(command: string, responses: readonly Partial<ShardBackupStatus>[][]) {
@@ -25,7 +27,7 @@ async function run(command: string, responses: readonly Partial<ShardBackupStatu
   node.behaviour = ({ method }, response) => {
     const changes = responses[methods.push(method) - 1] ?? responses.at(-1) ?? [];
     const shards = changes.map((change, shard) => ({ ...healthy, ...change, shard }));
-    response.end(JSON.stringify({ timeline: "c", periods: [], shards }));
+    response.end(JSON.stringify({ ...store, shards }));
   };
   const ran = await kv(command.split(" "), { env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t" } });
   return { ...ran, methods: methods.join(" ") };
@@ -45,12 +47,40 @@ test("kv demote waits for the demotion's entry, and for shards with a lower revi
     [first, { demotedAt: 4, revision: 4, archivedRevision: 4 }],
     [first, { demotedAt: 4 }],
   ]);
-  assert.deepEqual([code, methods], [0, "POST GET GET"]);
+  assert.deepEqual([code, methods], [0, "POST GET GET POST"]);
 });
 
 test("kv backup now asks again if a new leader doesn't know of the request", async () => {
   const running = [{ runningFull: { bytes: 0, totalBytes: 1 } }];
   const done = [{ fullBackups: [{ revision: 9, timeMs: 1, bytes: 2_048 }] }];
   const { out, methods } = await run("backup now", [running, [{}], running, done]);
-  assert.deepEqual([out, methods], ["the full backup is complete: 2.0 KiB\n", "POST GET POST GET"]);
+  assert.deepEqual(
+    [out, methods],
+    ["the full backup is complete: 2.0 KiB\n", "POST GET POST GET POST"],
+  );
+});
+
+test("kv backup status says archiving only of a shard that is listed and keeps up", async () => {
+  const { out } = await run("backup status", [[{}, { isListed: false }, { lagMs: 400_000 }]]);
+  assert.match(out, /^0 +archiving .*\n1 +starting +9 +9 +- .*\n2 +LAGGING /m);
+});
+
+test("kv demote says that all writes are archived only after a new listing has them", async () => {
+  const demoted = { demotedAt: 9 };
+  const problems = [{ task: "list", code: "AccessDenied", message: "no" }] as const;
+  const doubts = [{ isFlushing: true }, { isRestorable: false }, { problems }];
+  const responses = [{}, ...doubts, {}].map((change) => [{ ...demoted, ...change }]);
+  const { out, methods } = await run("demote", responses);
+  assert.match(out, /all its writes are archived/);
+  assert.equal(methods, "POST POST GET GET GET");
+});
+
+test("kv backup now fails if the listing lacks the backup that was uploaded", async () => {
+  const [old, added] = [1, 2].map((timeMs) => ({ revision: 9, timeMs, bytes: 1 }));
+  assert.ok(old && added);
+  const running = { fullBackups: [old], runningFull: { bytes: 0, totalBytes: 1 } };
+  const responses = [[running], [{ fullBackups: [old, added] }], [{ fullBackups: [old] }]];
+  const { code, out, err } = await run("backup now", responses);
+  assert.deepEqual([code, out], [1, ""]);
+  assert.match(err, /the archive lost it/);
 });

@@ -1,6 +1,12 @@
 /** `kv backup status`, `kv backup now` and `kv demote`, which ask the running cluster. */
 import type { BackupStatus, ClusterAdmin, ShardBackupStatus } from "@kvcluster/client";
-import { formatBytes } from "@kvcluster/client/health";
+import {
+  archivingProblemOf,
+  formatBytes,
+  isFlushed,
+  isUnchanged,
+  revisionOf,
+} from "@kvcluster/client/health";
 import { KVClientError, pause } from "@kvcluster/client/internal";
 import { type BackupProgress, describeTimeline } from "@kvcluster/protocol";
 import { escapeControls } from "../output/yaml.ts";
@@ -23,6 +29,9 @@ const POLL_MS = 250;
 const OUTAGE_MS_MAX = 60_000;
 /** A new leader doesn't know of a request for a full backup, so it's repeated. */
 const FULL_REQUESTS_MAX = 4;
+/** As in the alerts. */
+const LAG_MS_MAX = 300_000;
+const PROMOTED = "the store was promoted again meanwhile";
 const DISABLED = "continuous backups are off: see docs/operations/archive.md";
 
 export async function status(session: Session): Promise<void> {
@@ -42,6 +51,8 @@ export async function status(session: Session): Promise<void> {
   await session.printLine("");
   if (shards.every(({ isListed }) => isListed)) await printPeriods(session, periods);
   else await session.printLine("The restorable periods are unknown until the archive is listed.");
+  if (periods.length > 0 && shards.every(isUnchanged))
+    await session.printLine("Nothing has changed since then.");
   const nextMs = Math.min(...shards.flatMap(({ nextFullMs }) => nextFullMs ?? []));
   await session.printLine("");
   await session.printFields([
@@ -58,7 +69,9 @@ export async function status(session: Session): Promise<void> {
 function stateOf(shard: ShardBackupStatus): string {
   if (!shard.isEnabled) return "off";
   if (shard.problems.some(({ task }) => task !== "delete")) return "FAILING";
-  return shard.isRestorable ? "archiving" : "not restorable";
+  if (!shard.isListed) return "starting";
+  if (!shard.isRestorable) return "not restorable";
+  return shard.lagMs > LAG_MS_MAX ? "LAGGING" : "archiving";
 }
 
 function shardRow(shard: ShardBackupStatus): readonly string[] {
@@ -69,7 +82,7 @@ function shardRow(shard: ShardBackupStatus): readonly string[] {
     stateOf(shard),
     String(shard.revision),
     String(shard.archivedRevision),
-    formatDuration(shard.lagMs),
+    shard.isListed || shard.lagMs > 0 ? formatDuration(shard.lagMs) : "-",
     `${Math.round(shard.logShare * 100)} %`,
     shard.runningFull === null ? full : `running, ${formatBytes(shard.runningFull.bytes)}`,
   ];
@@ -136,9 +149,25 @@ function startAndWait(session: Session, wait: Wait): Promise<BackupStatus> {
     .finally(() => display.clear());
 }
 
-function uploadProblemOf({ shards }: BackupStatus): string | null {
-  const problem = shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete");
-  return problem === undefined ? null : escapeControls(`${problem.code}: ${problem.message}`);
+function uploadProblemOf(status: BackupStatus): string | null {
+  const problem = archivingProblemOf(status);
+  return problem && escapeControls(`${problem.code}: ${problem.message}`);
+}
+
+/** Waits until the leaders have found a revision in a new listing of the archive. */
+function confirmArchived(
+  session: Session,
+  revision: number,
+  otherwise: string,
+): Promise<BackupStatus> {
+  return startAndWait(session, {
+    start: (admin) => admin.flushBackup(),
+    progressOf: (status) => {
+      if (!status.shards.every(({ isEnabled }) => isEnabled)) throw new Error(DISABLED);
+      return isFlushed(status, revision) ? null : waitingFor("a check of the archive");
+    },
+    otherwise,
+  });
 }
 
 function sum(numbers: readonly number[]): number {
@@ -150,21 +179,28 @@ function lastFullBytes({ fullBackups }: ShardBackupStatus): number {
 }
 
 export async function now(session: Session): Promise<void> {
-  /** The time of each shard's last full backup before the request, by cluster ID. */
-  const before = new Map<string, number>();
+  /** The times of each shard's full backups before the request, by cluster ID. */
+  const before = new Map<string, readonly number[]>();
+  const hasNew = ({ clusterId, fullBackups }: ShardBackupStatus): boolean =>
+    fullBackups.slice(-1).some(({ timeMs }) => !before.get(clusterId)?.includes(timeMs));
   for (let requests = 0; requests < FULL_REQUESTS_MAX; requests += 1) {
-    const result = await requestFull(session, (shard) => {
-      if (!before.has(shard.clusterId)) before.set(shard.clusterId, lastFullMs(shard));
+    const uploaded = await requestFull(session, ({ clusterId, fullBackups }) => {
+      if (!before.has(clusterId))
+        before.set(
+          clusterId,
+          fullBackups.map(({ timeMs }) => timeMs),
+        );
     });
-    if (result.shards.some((one) => lastFullMs(one) === before.get(one.clusterId))) continue;
+    if (!uploaded.shards.every(hasNew)) continue;
+    const unproved = "The full backup was uploaded, but it may not be restorable";
+    const result = await confirmArchived(session, revisionOf(uploaded), unproved);
+    if (!result.shards.every(hasNew)) continue;
     const size = formatBytes(sum(result.shards.map(lastFullBytes)));
     return await session.print(result, `the full backup is complete: ${size}`);
   }
-  throw new Error("the full backup didn't finish, because the leader kept changing");
-}
-
-function lastFullMs({ fullBackups }: ShardBackupStatus): number {
-  return fullBackups.at(-1)?.timeMs ?? 0;
+  throw new Error(
+    "the full backup didn't finish: the leader kept changing, or the archive lost it",
+  );
 }
 
 function requestFull(
@@ -191,21 +227,25 @@ export async function demote(
   flags: { readonly yes?: boolean },
 ): Promise<void> {
   if (flags.yes !== true) await session.confirm(`Reject all writes to ${session.clusterName}?`);
-  const result = await startAndWait(session, {
+  const otherwise =
+    "The store is read-only, but the archive may lack writes. kv promote undoes this";
+  const demoted = await startAndWait(session, {
     start: (admin) => admin.demoteCluster(),
     progressOf: ({ shards }) => {
-      if (shards.some(({ demotedAt }) => demotedAt === null))
-        throw new Error("the store was promoted again meanwhile");
+      if (shards.some(({ demotedAt }) => demotedAt === null)) throw new Error(PROMOTED);
       const revision = Math.max(...shards.map(({ demotedAt }) => demotedAt ?? 0));
       const isDone = shards.every((one) => !one.isEnabled || isDemotionArchived(one, revision));
       return isDone ? null : waitingFor("the demotion to be archived");
     },
-    otherwise: "The store is read-only, but the archive may lack writes. kv promote undoes this",
+    otherwise,
   });
-  const archived = result.shards.every(({ isEnabled }) => isEnabled)
-    ? "and all its writes are archived"
-    : "but it has no archive for a standby to follow";
-  await session.print(result, `the store is read-only, ${archived}`);
+  if (!demoted.shards.every(({ isEnabled }) => isEnabled)) {
+    const text = "the store is read-only, but it has no archive for a standby to follow";
+    return await session.print(demoted, text);
+  }
+  const result = await confirmArchived(session, revisionOf(demoted), otherwise);
+  if (result.shards.some(({ demotedAt }) => demotedAt === null)) throw new Error(PROMOTED);
+  await session.print(result, "the store is read-only, and all its writes are archived");
 }
 
 /** Waits for a slow archive, but not for one that fails. */

@@ -37,7 +37,7 @@ const archive = () => import("./archive.ts");
 function addReader(group: Command, name: string): Command {
   return group
     .command(`${name} [url]`)
-    .option("--timeline <id>", "the timeline to read, if the archive has several")
+    .option("--timeline <id>", "the timeline to read, if not the cluster's own")
     .option("--key-ring <file>", "the key ring of the archived cluster")
     .option("--recovery-key <file>", "a recovery key, instead of the key ring")
     .option("--key-service <socket>", "the key service that has wrapped the keys")

@@ -116,3 +116,9 @@ export class StageProgress {
 export function waitingFor(what: string): BackupProgress {
   return { stage: `waiting for ${what}`, unit: "entries", done: 0, total: 0 };
 }
+
+/** Writes to standard error, as a document if the command prints documents. */
+export function warn(session: Session, text: string): Promise<void> {
+  const line = `warning: ${text}`;
+  return session.note(session.wantsDocuments ? JSON.stringify({ warning: line }) : line);
+}

@@ -11,8 +11,8 @@ import { UsageError } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
 import { dataDir } from "../settings.ts";
 import { endDemotion } from "./cluster.ts";
-import { formatDuration, formatTime, StageProgress, waitingFor } from "./display.ts";
-import { localKeys, localRecord } from "./source.ts";
+import { formatDuration, formatTime, StageProgress, waitingFor, warn } from "./display.ts";
+import { isRunning, localKeys, localRecord } from "./source.ts";
 import { runTool, withSignal } from "./tool.ts";
 
 const POLL_MS = 100;
@@ -57,6 +57,8 @@ export async function promote(
     }
   }).finally(() => display.clear());
   await session.print(plan, describePromotion(plan));
+  if (!localRecord(session).archive)
+    await warn(session, "the new primary runs without backups: start it again with ARCHIVE");
 }
 
 /** It's kept, so that a repeated promotion doesn't take its own fence for another standby's. */
@@ -67,11 +69,8 @@ function standbyId(directory: string): string {
 }
 
 function assertRunning(directory: string): void {
-  try {
-    process.kill(Number(/\d+/.exec(readFileSync(join(directory, "LOCK.owner"), "utf8"))?.[0]), 0);
-  } catch (cause) {
-    throw new Error(`the standby in ${directory} isn't running: start it with make run`, { cause });
-  }
+  if (!isRunning(directory))
+    throw new Error(`the standby in ${directory} isn't running: start it with make run`);
 }
 
 function describePromotion({ latest, promotion }: RestorePlan): string {

@@ -5,10 +5,11 @@ import { ConditionFailedError, UsageError } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import { countOf, StageProgress } from "./display.ts";
+import { ownReaderFlags } from "./own-timeline.ts";
 import { PlanFile } from "./plan-file.ts";
 import { liveEntries, type Mode, type PrefixPlan, planPrefix, type Tally } from "./prefix-plan.ts";
 import { PrefixWriter } from "./prefix-writer.ts";
-import { archiveUrl, localRecord, readerFlags, type SourceFlags } from "./source.ts";
+import { archiveUrl, localRecord, type SourceFlags } from "./source.ts";
 import { toolOutput, withSignal } from "./tool.ts";
 
 interface PrefixFlags extends SourceFlags {
@@ -56,7 +57,7 @@ async function makePlan(
   const into = flags.into === undefined ? prefix : session.currentPrefix + flags.into;
   const call = {
     words: ["dump", archiveUrl(session, words)],
-    flags: { ...readerFlags(session, flags), prefix: prefix || undefined },
+    flags: { ...(await ownReaderFlags(session, words, flags)), prefix: prefix || undefined },
   };
   // This read also finds a wrong address or token before the archive is downloaded.
   const { value: page } = await client

@@ -1,10 +1,11 @@
 /** Finds the archive and its keys: in arguments, then the environment, then the local cluster. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { formatTarget, parseTarget, type RestoreTarget, TARGET_FORMS } from "@kvcluster/protocol";
 import { LOCAL_CONTEXT } from "../contexts.ts";
 import { UsageError } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
-import { assertNamed, currentContext, dataDir, parseDuration } from "../settings.ts";
+import { assertNamed, currentContext, dataDir } from "../settings.ts";
 
 export interface SourceFlags {
   readonly timeline?: string;
@@ -19,6 +20,7 @@ export interface SourceFlags {
 export interface LocalRecord {
   readonly clusterId?: string | null;
   readonly archive?: { readonly url: string } | null;
+  readonly timeline?: string | null;
   readonly recoveryKeyFile?: string | null;
   readonly standby?: { readonly url: string; readonly timeline: string } | null;
 }
@@ -73,9 +75,26 @@ export function localKeys(session: Session): ToolFlags {
   };
 }
 
-/** Turns an age such as `15m` into a time. The tool checks the other forms. */
-export function parsePoint(text: string | undefined, name: string): string | undefined {
+/** @throws UsageError naming the flag */
+export function targetOf(text: string, name: string): RestoreTarget {
   assertNamed(name, text);
-  if (text === undefined || !/^\d+[smhd]$/.test(text)) return text;
-  return new Date(Math.max(0, Date.now() - parseDuration(text, name) * 1_000)).toISOString();
+  const target = parseTarget(text, Date.now());
+  if (target !== null) return target;
+  throw new UsageError(`${name} must be ${TARGET_FORMS}, got ${JSON.stringify(text)}`);
+}
+
+/** Checks a point, and turns an age into a time. */
+export function parsePoint(text: string | undefined, name: string): string | undefined {
+  return text === undefined ? text : formatTarget(targetOf(text, name));
+}
+
+/** Whether `make run` is using a data directory. */
+export function isRunning(directory: string): boolean {
+  try {
+    const owner = readFileSync(join(directory, "LOCK.owner"), "utf8");
+    return process.kill(Number(/\d+/.exec(owner)?.[0]), 0);
+  } catch {
+    // The file is missing, or the process has ended.
+    return false;
+  }
 }

@@ -11,7 +11,7 @@ import { toolCommand } from "../installed.ts";
 import type { Session } from "../session.ts";
 import { assertNamed, parseMs } from "../settings.ts";
 import { linesOf } from "../streams.ts";
-import { StageProgress } from "./display.ts";
+import { StageProgress, warn } from "./display.ts";
 import type { ToolFlags } from "./source.ts";
 
 const ERROR_CHARS_MAX = 16_384;
@@ -102,7 +102,7 @@ async function readErrors(session: Session, stderr: Readable): Promise<string> {
     if (/^\{.*"stage":.*\}$/.test(line)) await progress.show(JSON.parse(line));
     else if (line.startsWith("warning: ")) {
       await progress.clear();
-      await session.note(session.wantsDocuments ? JSON.stringify({ warning: line }) : line);
+      await warn(session, line.slice("warning: ".length));
     } else text = `${text}\n${line}`.slice(-ERROR_CHARS_MAX);
   }
   await progress.clear();

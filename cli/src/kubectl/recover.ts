@@ -24,6 +24,9 @@ interface RecoverFlags {
   readonly wait: string | false;
 }
 
+/** The operator knows whether there is an archive, and which Secret must be saved first. */
+const HOW_TO_RESTORE = "The KVCluster's condition Available says how";
+
 /** What a member's pod reports. */
 export type MemberReport = { readonly name: string; readonly isVoter: boolean } & (
   | { readonly state: "intact"; readonly node: ClusterStatus["node"] }
@@ -133,7 +136,9 @@ export function describeRecovery(
     .filter((member) => member.state === "intact")
     .sort(({ node: a }, { node: b }) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
   if (best === undefined && unknown.length === 0) {
-    throw new Error("no member has data to recover from: restore a backup instead");
+    throw new Error(
+      `no member has data to recover from: restore a backup instead. ${HOW_TO_RESTORE}`,
+    );
   }
   const gone = members.filter(({ name, state }) => state === "lost" || skipped.includes(name));
   const others = gone.length > 0 ? gone.map(({ name }) => name).join(", ") : "unreadable members";
@@ -162,7 +167,8 @@ export function describeRecovery(
 function adviceFor(shards: readonly Shard[]): readonly string[] {
   return shards.flatMap(({ shard, name, namespace, availability }) => {
     if (availability === "DataLost") {
-      return `Shard ${shard} (${name}) has lost all its data: restore a backup of the store`;
+      const lost = `Shard ${shard} (${name}) has lost all its data`;
+      return `${lost}: restore a backup of the store. ${HOW_TO_RESTORE}`;
     }
     const command = `kubectl kv recover ${name} --namespace=${namespace}`;
     const text = `Shard ${shard} has no quorum. Restore its members, or run: ${command}`;

@@ -4,6 +4,7 @@
  */
 
 export { findAccessProblems, quotaState } from "./access.ts";
+export { archivingProblemOf, isArchiving, isFlushed, isUnchanged, revisionOf } from "./backups.ts";
 export { byteUnitOf, formatBytes } from "./bytes.ts";
 export {
   type ClusterObservation,

@@ -39,5 +39,5 @@ test("the error for a target names the nearest points", () => {
     notRestorable([period(2, 4), period(8, 9)], { type: "revision", revision }).message;
   assert.match(at(1), /before the oldest.* revision 2 /);
   assert.match(at(5), /in a gap.* revision 4 .* revision 8 /);
-  assert.match(at(10), /after the end.* revision 9 /);
+  assert.match(at(10), /after the end.* revision 9 .*pass 9 or "latest"/);
 });

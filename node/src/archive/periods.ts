@@ -158,5 +158,8 @@ export function notRestorable(
     target.type === "latest"
       ? "the latest entries can't be restored, because objects are missing or damaged"
       : `the ${target.type} is ${where}`;
-  return new ArchiveError("ARCHIVE_GAP", `${problem}; restore to ${nearest.join(" or to ")}`);
+  const advice = `restore to ${nearest.join(" or to ")}`;
+  const isLate = before !== undefined && after === undefined && target.type !== "latest";
+  const how = isLate ? `, where it ends: pass ${before.revision} or "latest" as the point` : "";
+  return new ArchiveError("ARCHIVE_GAP", `${problem}; ${advice}${how}`);
 }

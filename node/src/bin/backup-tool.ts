@@ -12,7 +12,12 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import type { BackupProgress, RestoreTarget } from "@kvcluster/protocol";
+import {
+  type BackupProgress,
+  parseTarget,
+  type RestoreTarget,
+  TARGET_FORMS,
+} from "@kvcluster/protocol";
 import { summarize, Timelines } from "../archive/index.ts";
 import { ArchiveKeys, type KeySources } from "../backup/archive/archive-keys.ts";
 import { listChanges } from "../backup/archive/changes.ts";
@@ -24,6 +29,7 @@ import {
   readRecipient,
 } from "../backup/archive/maintenance.ts";
 import { isEmpty, planPromotion, planRestore } from "../backup/archive/plan.ts";
+import { awaitTime, findOwnTimeline } from "../backup/archive/reach.ts";
 import type { Reader } from "../backup/archive/reader.ts";
 import { parsePlan, restoreArchive } from "../backup/archive/restore.ts";
 import { testRestore } from "../backup/archive/restore-test.ts";
@@ -60,7 +66,10 @@ const options = {
   "recovery-key": text,
   "optional-recovery-key": text,
   timeline: text,
+  "own-timeline": text,
+  "optional-own-timeline": text,
   to: text,
+  "no-wait": flag,
   scratch: text,
   progress: flag,
   "result-file": text,
@@ -106,18 +115,21 @@ function required(value: string | undefined, name: string): string {
   return value;
 }
 
-function parseTarget(given: string): RestoreTarget {
-  if (given === "latest") return { type: "latest" };
-  if (/^\d+$/.test(given) && Number.isSafeInteger(Number(given)))
-    return { type: "revision", revision: Number(given) };
-  const [, day] =
-    /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/i.exec(given) ?? [];
-  const timeMs = Date.parse(given);
-  // Date.parse accepts February 30.
-  if (day !== undefined && timeMs >= 0 && new Date(day).toISOString().startsWith(day))
-    return { type: "time", timeMs };
-  const time = `a time with an offset such as ${new Date().toISOString()}`;
-  throw new UsageError(`${JSON.stringify(given)} isn't "latest", a revision, or ${time}`);
+function readTarget(given: string): RestoreTarget {
+  const target = parseTarget(given, Date.now());
+  if (target === null) throw new UsageError(`${JSON.stringify(given)} isn't ${TARGET_FORMS}`);
+  return target;
+}
+
+/** Chooses the timeline that the flags ask for, and waits until it has a recent time. */
+async function reach(opened: Reader, flags: Flags): Promise<Reader> {
+  const own = flags["own-timeline"] ?? flags["optional-own-timeline"];
+  const isOptional = flags["own-timeline"] === undefined;
+  const timeline =
+    opened.timeline ?? (own === undefined ? null : await findOwnTimeline(opened, own, isOptional));
+  const reader = { ...opened, timeline };
+  if (!flags["no-wait"]) await awaitTime(reader);
+  return reader;
 }
 
 function progressReporter(isJson: boolean): (progress: BackupProgress) => void {
@@ -176,7 +188,7 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
       recoveryKeyFile: given ?? flags["optional-recovery-key"],
     }),
     timeline: flags.timeline ?? null,
-    target: parseTarget(flags.to ?? "latest"),
+    target: readTarget(flags.to ?? "latest"),
     scratch: () => {
       scratch ??= createScratch(flags.scratch ?? tmpdir());
       return scratch;
@@ -190,7 +202,7 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
   };
 }
 
-function restore(url: string, flags: Flags, argv: readonly string[]): Promise<object> {
+async function restore(url: string, flags: Flags, argv: readonly string[]): Promise<object> {
   const config = loadConfig({
     argv,
     env: process.env,
@@ -205,7 +217,7 @@ function restore(url: string, flags: Flags, argv: readonly string[]): Promise<ob
     unwrapRing,
     loadRing: () => load(flags["key-ring"] ?? config.keyRingFile),
   });
-  return restoreArchive(reader, {
+  const result = await restoreArchive(await reach(reader, flags), {
     config,
     firstMembers,
     loadRing: () => load(config.keyRingFile),
@@ -215,6 +227,9 @@ function restore(url: string, flags: Flags, argv: readonly string[]): Promise<ob
       ? { planFile: required(flags["plan-file"], "--plan-file"), statusFile: flags["status-file"] }
       : null,
   });
+  return "restoredRevision" in result
+    ? { ...result, hasArchive: config.backup.url !== "" }
+    : result;
 }
 
 /**
@@ -252,7 +267,7 @@ function changes(reader: Reader, flags: Flags): Promise<object> {
   const limit = Number(flags.limit ?? CHANGES.default);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= CHANGES.max))
     throw new UsageError(`--limit must be from 1 to ${CHANGES.max}`);
-  const from = flags.from === undefined ? null : parseTarget(flags.from);
+  const from = flags.from === undefined ? null : readTarget(flags.from);
   return listChanges(reader, {
     from,
     limit,
@@ -279,7 +294,7 @@ const commands = new Map<string, (reader: Reader, flags: Flags) => Promise<unkno
   ],
 ]);
 
-function run(
+async function run(
   name: string,
   subject: string,
   { flags, settings }: ReturnType<typeof readFlags>,
@@ -297,7 +312,10 @@ function run(
   const { load, unwrapRing } = keyAccess(flags, flags["key-service"] ?? "");
   const loadRing = async () =>
     flags["key-ring"] === undefined ? null : await load(flags["key-ring"]);
-  return command(openReader(subject, flags, { unwrapRing, loadRing }), flags);
+  const reader = openReader(subject, flags, { unwrapRing, loadRing });
+  // A list of changes needn't reach its target: it says where the archive ends.
+  const waiting = name === "changes" ? { ...flags, "no-wait": true } : flags;
+  return await command(await reach(reader, waiting), flags);
 }
 
 // An exit removes the scratch space. And as PID 1, the process would ignore these signals.

@@ -27,11 +27,21 @@ function listedMs(read: Read): PulledMetric["read"] {
   });
 }
 
+/** A leader that hasn't begun to archive measures no lag. A 0 would silence the alerts. */
+function lagSecondsOf({ isListed, lagMs }: ShardBackupStatus): number | null {
+  return isListed || lagMs > 0 ? lagMs / 1000 : null;
+}
+
+/** While listings fail, the leader wouldn't notice that objects are gone. */
+function restorableOf({ isRestorable, problems }: ShardBackupStatus): number | null {
+  return isRestorable && problems.some(({ task }) => task === "list") ? null : Number(isRestorable);
+}
+
 export const backupMetrics: readonly PulledMetric[] = [
   seconds(
     "kvcluster_backup_lag_seconds",
     `Age of the oldest entry that isn't archived. ${REPORTER}`,
-    ({ backup }) => single(backup?.status && backup.status.lagMs / 1000),
+    ({ backup }) => single(backup?.status && lagSecondsOf(backup.status)),
   ),
   ratio(
     "kvcluster_backup_log_usage_ratio",
@@ -41,7 +51,7 @@ export const backupMetrics: readonly PulledMetric[] = [
   boolean(
     "kvcluster_backup_restorable",
     `1 if the archive has a full backup and all later entries, apart from the lag. ${REPORTER}`,
-    listed(({ isRestorable }) => Number(isRestorable)),
+    listed(restorableOf),
   ),
   seconds(
     "kvcluster_backup_restorable_since_timestamp_seconds",

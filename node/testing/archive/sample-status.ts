@@ -13,6 +13,7 @@ export function sampleBackupStatus(nowMs: number): ShardBackupStatus {
     clusterId: "5f".repeat(16),
     isEnabled: true,
     isListed: true,
+    isFlushing: false,
     demotedAt: null,
     demotion: "none",
     revision: 90_010,

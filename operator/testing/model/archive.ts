@@ -16,7 +16,7 @@ export function backupReport(...shards: readonly Partial<ShardBackupStatus>[]): 
     },
     ...{ revision: 9, archivedRevision: 9, lagMs: 0, logShare: 0, isRestorable: true, periods },
     ...{ fullBackups: [{ ...from, bytes: 1 }], nextFullMs: null, runningFull: null },
-    ...{ lastTest: null, keysNeeded: [], hasKeyRecovery: true, problems: [] },
+    ...{ lastTest: null, keysNeeded: [], hasKeyRecovery: true, isFlushing: false, problems: [] },
   };
   const reports = shards.map((changes, shard) => ({ ...healthy, shard, ...changes }));
   return { parent: null, otherTimelines: [], timeline: CLUSTER_ID, periods, shards: reports };

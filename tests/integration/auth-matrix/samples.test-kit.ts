@@ -108,6 +108,7 @@ const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/access": { verb: "read", request: { method: "GET", url: "/v1/access" } },
   "GET /v1/access/rules": admin({ method: "GET", url: "/v1/access/rules?verb=write&key=app/a" }),
   "GET /v1/backup": admin({ method: "GET", url: "/v1/backup" }),
+  "POST /v1/backup/flush": admin({ method: "POST", url: "/v1/backup/flush" }),
   "POST /v1/backup/full": admin({ method: "POST", url: "/v1/backup/full" }),
   "POST /v1/backup/demote": admin({ method: "POST", url: "/v1/backup/demote" }),
   "POST /v1/backup/promote": admin({ method: "POST", url: "/v1/backup/promote" }),

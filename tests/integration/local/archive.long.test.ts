@@ -1,5 +1,7 @@
 /** Continuous backups as a user meets them: through `make run` and `kv`. */
 import assert from "node:assert/strict";
+import { globSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
@@ -13,7 +15,13 @@ import {
   recoveryKeyOf,
   shellOf,
 } from "./archived.test-kit.ts";
-import { eventually, kv, type LocalRun, makeDirectory } from "./launched.test-kit.ts";
+import {
+  type Environment,
+  eventually,
+  kv,
+  type LocalRun,
+  makeDirectory,
+} from "./launched.test-kit.ts";
 
 /** Writes 1,200 keys: directories, keys that are partitions of their own, and binary keys. */
 async function fill(client: KVStoreClient): Promise<void> {
@@ -160,4 +168,67 @@ test("an undo reads each live key once, although the store is compacted meanwhil
   await client.compact((await client.set("a/d", "new")).revision);
   assert.equal((await Readable.from(entries).toArray()).length, 1_199);
   await local.interrupt();
+});
+
+for (const shards of ["1", "3"]) {
+  test(`SHARDS=${shards}: beside a drill, commands and advice keep to the cluster`, async () => {
+    const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
+    const { timeline } = await client.admin.backupStatus();
+    const drill = await launch({ RESTORE: ARCHIVE, ARCHIVE, RECOVERY_KEY });
+    await drill.shows(/Archiving to \S+ works/);
+    await drill.interrupt();
+    await client.set("z/real", "write");
+    const changes = () => kv(["backup", "changes", "--prefix=z/real"], { env: shellOf(primary) });
+    const assertListed = async (): Promise<void> => {
+      const { stdout, stderr } = await changes();
+      assert.match(String(stdout), /z\/real/, stderr);
+      assert.match(stderr, new RegExp(`timeline ${timeline} ends at revision`));
+    };
+    await assertListed();
+    assert.match(
+      await outputOf(primary, "backup restore-prefix --all --to 0s"),
+      /same value +1201/,
+    );
+    const before = await contentsOf(client);
+    await primary.interrupt();
+    await assertListed();
+    assert.match(await outputOf(primary, "backup test"), /1201 keys/);
+    const late = await kv(
+      ["backup", "restore", "--dry-run", "--to=2999-01-01T00:00Z", `--timeline=${timeline}`],
+      { env: shellOf(primary) },
+    );
+    assert.match(late.stderr, /after the end of the archive.*pass \d+ or "latest"/);
+
+    const path = primary.env["KV_DATA"] ?? "";
+    rmSync(join(path, "node-1/data"), { recursive: true });
+    const lost = await launch(primary.env);
+    assert.equal(await lost.ended(), 1);
+    const [, words = ""] = /^ {2}(.*) make run$/m.exec(lost.output) ?? assert.fail(lost.output);
+    const advised = Object.fromEntries(words.split(" ").map((word) => word.split("=")));
+    const restored = await launch({ ...advised, KV_DATA: makeDirectory() });
+    assert.deepEqual(await contentsOf(await connect(restored)), before);
+    await restored.interrupt();
+  });
+}
+
+test("a restored cluster warns at every start until ARCHIVE is set or off", async () => {
+  const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
+  let env: Environment = { RESTORE: ARCHIVE, RECOVERY_KEY };
+  await primary.interrupt();
+  for (const change of [{}, { RESTORE: "" }, { ARCHIVE: "off" }]) {
+    const local = await launch({ ...env, ...change });
+    await local.isUp();
+    assert.equal(/runs without backups/.test(local.output), !("ARCHIVE" in change), local.output);
+    await local.interrupt();
+    env = local.env;
+  }
+});
+
+test("a stop replaces a lost full backup before it says that all is archived", async () => {
+  const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
+  for (const path of globSync(`${new URL(ARCHIVE).pathname}/*/parts`))
+    rmSync(path, { recursive: true });
+  await primary.interrupt();
+  assert.match(primary.output, /The archive has all writes/);
+  assert.match(await outputOf(primary, `backup test --recovery-key ${RECOVERY_KEY}`), /1200 keys/);
 });

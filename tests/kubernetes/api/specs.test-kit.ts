@@ -230,7 +230,8 @@ function restoring(archive: JsonObject, backup: JsonObject = { s3 }): JsonObject
 }
 
 /** Most fields of a restore from an archive exclude each other. */
-export const archiveSpecs: Readonly<Record<"bucket" | "claim" | "standby", JsonObject>> = {
+export const archiveSpecs: Readonly<Record<"age" | "bucket" | "claim" | "standby", JsonObject>> = {
+  age: restoring({ s3, toTime: "1h30m" }),
   bucket: restoring({ s3, timeline: "5f0c", toTime: "2026-05-04T13:59:00.5+02:00" }, backupSpec),
   claim: restoring({ persistentVolumeClaim, toRevision: 7 }, { persistentVolumeClaim }),
   standby: restoring({ follow: true, promote: "Planned", ifEmpty: "Fail", recoveryKeySecret: "a" }),

@@ -52,13 +52,13 @@ function Backups(): JSX.Element {
               <span class="dim">in local time, now {zone.at(-1)?.value}</span>
             </div>
             <Timeline status={value} nowMs={at} />
-            <Periods periods={value.periods} />
+            <Periods status={value} />
             <p class="note">
               Timeline <code>{value.timeline}</code>. <code>kv backup changes</code> finds a bad
               write, and <code>kv backup restore-prefix</code> undoes it.
             </p>
           </section>
-          <Archiving status={value} onChange={refresh} />
+          <Archiving status={value} nowMs={at} onChange={refresh} />
         </>
       ) : (
         <p class="note">
@@ -70,7 +70,15 @@ function Backups(): JSX.Element {
   );
 }
 
-function Archiving({ status, onChange }: { status: BackupStatus; onChange(): void }): JSX.Element {
+function Archiving({
+  status,
+  nowMs,
+  onChange,
+}: {
+  status: BackupStatus;
+  nowMs: number;
+  onChange(): void;
+}): JSX.Element {
   const [isSending, setSending] = useState(false);
   const [failure, setFailure] = useState("");
   const start = async (): Promise<void> => {
@@ -91,7 +99,7 @@ function Archiving({ status, onChange }: { status: BackupStatus; onChange(): voi
       <p class="bad" role="alert">
         {failure}
       </p>
-      <Shards shards={status.shards} />
+      <Shards shards={status.shards} nowMs={nowMs} />
     </section>
   );
 }

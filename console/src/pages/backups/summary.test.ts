@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ShardBackupStatus } from "@kvcluster/protocol";
 import { sampleBackupStatus } from "../../../../node/testing/archive/sample-status.ts";
-import { findBackupProblems, summarize } from "./summary.ts";
+import { findBackupProblems, isTestOutdated, summarize, tailOf } from "./summary.ts";
 
 const nowMs = new Date(2026, 0, 10, 12).getTime();
 const healthy = sampleBackupStatus(nowMs);
@@ -43,4 +43,25 @@ test("each problem is listed once with its shards, the most severe first", () =>
     "Backups are off (shard 2)",
     "Deletes fail with AccessDenied (shards 0, 1)",
   ]);
+});
+
+test("the summary doesn't promise the present during a lag, or while listings fail", () => {
+  assert.deepEqual(judge({ lagMs: 120_000 }), ["ok: Restorable only until 2026-01-10 12:00:00"]);
+  const problems = [{ task: "list", code: "AccessDenied", message: "" }] as const;
+  assert.equal(judge({ problems })[0], "warn: The leader can’t check the archive");
+});
+
+test("the time after the last period is restorable only if no shard has a backlog", () => {
+  const idle = { ...healthy, lagMs: 0 };
+  const problems = [{ task: "log", code: "AccessDenied", message: "" }] as const;
+  assert.equal(tailOf([idle, idle]), "unchanged");
+  for (const change of [{ lagMs: 1 }, { isRestorable: false }, { isListed: false }, { problems }])
+    assert.equal(tailOf([idle, { ...idle, ...change }]), "pending");
+});
+
+test("a restore test is outdated after eight days, and after a gap", () => {
+  const beforeGap = { timeMs: nowMs - 70 * 3_600_000, durationMs: 1, error: "" };
+  assert.equal(isTestOutdated(healthy, nowMs), false);
+  assert.equal(isTestOutdated(healthy, nowMs + 8 * 86_400_000), true);
+  assert.equal(isTestOutdated({ ...healthy, lastTest: beforeGap }, nowMs), true);
 });

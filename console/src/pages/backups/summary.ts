@@ -1,10 +1,14 @@
 /** Judges the state of backups. Pure. */
-import type { Finding } from "@kvcluster/client/health";
+import { type Finding, isUnchanged } from "@kvcluster/client/health";
 import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import { formatDateTime } from "../../components/formats.ts";
 
 /** As in the alerts. */
 const LAG_MS_MAX = 300_000;
+/** With more lag than this, the summary names the end of the archive. */
+const RECENT_MS = 60_000;
+/** The default schedule is weekly. */
+const TEST_AGE_MS_MAX = 8 * 86_400_000;
 const FULL_DELAY_MS_MAX = 7_200_000;
 
 interface Rule extends Finding {
@@ -114,13 +118,26 @@ export function summarize(
   if (worst?.severity === "critical") return { tone: "bad", sentence: "Backups need attention" };
   if (shards.some(({ isListed }) => !isListed))
     return { tone: "warn", sentence: "The leader hasn’t listed the archive yet" };
+  if (shards.some(({ problems }) => problems.some(({ task }) => task === "list")))
+    return { tone: "warn", sentence: "The leader can’t check the archive" };
   const last = periods.at(-1);
   if (last === undefined) return { tone: "warn", sentence: "Nothing can be restored yet" };
   const isBehind = shards.some(
-    ({ lagMs, problems }) => lagMs > LAG_MS_MAX || problems.some(({ task }) => task === "log"),
+    ({ lagMs, problems }) => lagMs > RECENT_MS || problems.some(({ task }) => task === "log"),
   );
   const sentence = isBehind
     ? `Restorable only until ${formatDateTime(last.to.timeMs)}`
     : `Restorable to any moment since ${formatDateTime(last.from.timeMs)}`;
   return { tone: worst === undefined ? "ok" : "warn", sentence };
+}
+
+/** What is known about the time after the last period of a shard, or of all shards. */
+export function tailOf(shards: readonly ShardBackupStatus[]): "unchanged" | "pending" {
+  return shards.every(isUnchanged) ? "unchanged" : "pending";
+}
+
+/** Whether a test says little about the present backups: it's old, or from before a gap. */
+export function isTestOutdated({ lastTest, periods }: ShardBackupStatus, nowMs: number): boolean {
+  const sinceMs = Math.max(nowMs - TEST_AGE_MS_MAX, periods.at(-1)?.from.timeMs ?? nowMs);
+  return lastTest !== null && lastTest.timeMs < sinceMs;
 }

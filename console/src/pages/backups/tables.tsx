@@ -1,5 +1,5 @@
 /** The restorable periods, and what each shard's leader reports. */
-import type { RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
+import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import {
   formatBytes,
@@ -8,6 +8,7 @@ import {
   formatDuration,
 } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
+import { isTestOutdated, tailOf } from "./summary.ts";
 
 type Row = Readonly<Record<string, JSX.Element | string>>;
 
@@ -40,12 +41,12 @@ function Table({ label, rows }: { label: string; rows: readonly Row[] }): JSX.El
   );
 }
 
-export function Periods({ periods }: { periods: readonly RestorablePeriod[] }): JSX.Element {
+export function Periods({ status: { periods, shards } }: { status: BackupStatus }): JSX.Element {
   const rows = periods.map(({ from, to }, at) => {
     const next = periods[at + 1];
     return {
       From: formatDateTime(from.timeMs),
-      To: formatDateTime(to.timeMs),
+      To: !next && tailOf(shards) === "unchanged" ? "Now" : formatDateTime(to.timeMs),
       Revisions: `${formatCount(from.revision)} to ${formatCount(to.revision)}`,
       "Gap after it": next ? formatDuration(Math.max(0, next.from.timeMs - to.timeMs)) : "–",
     };
@@ -59,23 +60,32 @@ function nextFull({ runningFull, nextFullMs }: ShardBackupStatus): string {
   return `Running: ${formatBytes(bytes)} of about ${formatBytes(Math.max(bytes, totalBytes))}`;
 }
 
-function testOutcome({ lastTest, isListed }: ShardBackupStatus): JSX.Element | string {
+function testOutcome(shard: ShardBackupStatus, nowMs: number): JSX.Element | string {
+  const { lastTest, isListed } = shard;
   if (lastTest === null) return isListed ? "Never" : "–";
   const { timeMs, durationMs, error } = lastTest;
   const text = `${formatDateTime(timeMs)}, ${error || `passed in ${formatDuration(durationMs)}`}`;
+  if (error === "" && isTestOutdated(shard, nowMs))
+    return <StateLabel tone="warn" text={`${text}, outdated`} />;
   return <StateLabel tone={error === "" ? "ok" : "bad"} text={text} />;
 }
 
-export function Shards({ shards }: { shards: readonly ShardBackupStatus[] }): JSX.Element {
+export function Shards({
+  shards,
+  nowMs,
+}: {
+  shards: readonly ShardBackupStatus[];
+  nowMs: number;
+}): JSX.Element {
   const rows = shards.map((shard) => {
     const full = shard.fullBackups.at(-1);
     return {
       ...(shards.length > 1 && { Shard: String(shard.shard) }),
-      Lag: shard.isEnabled ? formatDuration(shard.lagMs) : "–",
+      Lag: shard.isListed || shard.lagMs > 0 ? formatDuration(shard.lagMs) : "–",
       "Log used": `${Math.round(100 * shard.logShare)} %`,
       "Last full backup": full ? `${formatDateTime(full.timeMs)}, ${formatBytes(full.bytes)}` : "–",
       "Next full backup": nextFull(shard),
-      "Last restore test": testOutcome(shard),
+      "Last restore test": testOutcome(shard, nowMs),
     };
   });
   return <Table label="Archiving" rows={rows} />;

@@ -2,9 +2,10 @@
 import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { formatBytes, formatDateTime } from "../../components/formats.ts";
+import { tailOf } from "./summary.ts";
 
 interface Mark {
-  readonly kind: "period" | "gap" | "full" | "passed" | "failed";
+  readonly kind: "period" | "gap" | "pending" | "full" | "passed" | "failed";
   readonly fromMs: number;
   readonly toMs?: number;
   readonly detail?: string;
@@ -13,24 +14,29 @@ interface Mark {
 const NAMES: Readonly<Record<Mark["kind"], string>> = {
   period: "Restorable",
   gap: "Gap",
+  pending: "Not archived yet",
   full: "Full backup",
   passed: "Test passed",
   failed: "Test failed",
 };
 
-function periodMarks({ periods }: BackupStatus | ShardBackupStatus): Mark[] {
+function periodMarks(
+  { periods, shards }: Pick<BackupStatus, "periods" | "shards">,
+  nowMs: number,
+): Mark[] {
   return periods.flatMap(({ from, to }, at): Mark[] => {
     const period = { kind: "period", fromMs: from.timeMs, toMs: to.timeMs } as const;
     const nextMs = periods[at + 1]?.from.timeMs;
-    return nextMs === undefined
-      ? [period]
-      : [period, { kind: "gap", fromMs: to.timeMs, toMs: nextMs }];
+    if (nextMs !== undefined) return [period, { kind: "gap", fromMs: to.timeMs, toMs: nextMs }];
+    const toMs = Math.max(nowMs, to.timeMs);
+    if (tailOf(shards) === "unchanged") return [{ ...period, toMs }];
+    return [period, { kind: "pending", fromMs: to.timeMs, toMs }];
   });
 }
 
-function shardMarks(shard: ShardBackupStatus): Mark[] {
-  const { fullBackups, lastTest } = shard;
-  const marks = periodMarks(shard);
+function shardMarks(shard: ShardBackupStatus, nowMs: number): Mark[] {
+  const { periods, fullBackups, lastTest } = shard;
+  const marks = periodMarks({ periods, shards: [shard] }, nowMs);
   for (const { timeMs, bytes } of fullBackups)
     marks.push({ kind: "full", fromMs: timeMs, detail: `, ${formatBytes(bytes)}` });
   if (lastTest !== null)
@@ -46,9 +52,9 @@ function titleOf({ kind, fromMs, toMs, detail = "" }: Mark): string {
 export function Timeline({ status, nowMs }: { status: BackupStatus; nowMs: number }): JSX.Element {
   const lanes = status.shards.map((one) => ({
     name: `Shard ${one.shard}`,
-    marks: shardMarks(one),
+    marks: shardMarks(one, nowMs),
   }));
-  if (lanes.length > 1) lanes.unshift({ name: "Whole store", marks: periodMarks(status) });
+  if (lanes.length > 1) lanes.unshift({ name: "Whole store", marks: periodMarks(status, nowMs) });
   const all = lanes.flatMap(({ marks }) => marks);
   if (all.length === 0) return <p class="note">No full backup is known yet.</p>;
   const startMs = Math.min(...all.map(({ fromMs }) => fromMs));

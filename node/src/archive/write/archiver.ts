@@ -24,6 +24,7 @@ const HANDOVER_MS = 15_000;
 /** `timeline` and `branch` are what the other shards ask of shard 0. */
 export const BACKUP_ACTIONS = [
   "status",
+  "flush",
   "full",
   "demote",
   "promote",
@@ -79,6 +80,7 @@ function demotionOf({ demotedAt, archive }: ClusterSettings): ShardBackupStatus[
 
 const NOT_ARCHIVING: LeadershipStatus = {
   isListed: false,
+  isFlushing: false,
   archivedRevision: 0,
   lagMs: 0,
   logShare: 0,
@@ -149,6 +151,7 @@ export class Archiver {
     else await replica.readBarrier(deadlineMs);
     this.#tick();
     const leadership = this.#leadership;
+    if (action === "flush") leadership?.requestFlush();
     if (action === "full") leadership?.requestFull();
     if (action === "promote") await this.#cancelDemotion(deadlineMs);
     if (action === "forcePromote") await this.#forcePromotion();

@@ -63,6 +63,8 @@ export class Leadership {
   #bytesSinceCheckpoint = 0;
   #isCheckpointDue = false;
   #scanDueAtMs = 0;
+  /** A requested flush ends with the first listing after this entry is archived. */
+  #flushIndex: number | null = null;
   #retention: { readonly catalog: Catalog; readonly plan: RetentionPlan } | null = null;
   /** No kept object is from before this entry. */
   #oldestIndex = 0;
@@ -114,6 +116,12 @@ export class Leadership {
     this.#full.requests += 1;
   }
 
+  /** The checkpoint is an entry with a later time, so the present moment becomes restorable. */
+  requestFlush(): void {
+    this.#isCheckpointDue = true;
+    this.#flushIndex = this.#setup.replica.status().raft.lastIndex + 1;
+  }
+
   /** Uploads what is applied, but doesn't wait for a bucket that is failing or slow. */
   async flush(waitMs: number): Promise<void> {
     if (this.#tasks.log.problem !== null) return;
@@ -137,12 +145,17 @@ export class Leadership {
     };
     const { isVerified, isConfirmed } = this.tenure;
     const isCanceling = archive.cancellation !== this.#log.cancellation;
-    const isUploadDue = !isConfirmed || isCanceling || this.#logBytes.growth >= options.objectBytes;
+    const isUploadDue =
+      !isConfirmed ||
+      isCanceling ||
+      (this.#flushIndex ?? 0) > this.#log.index ||
+      this.#logBytes.growth >= options.objectBytes;
     const hasBacklog = replica.status().state.appliedIndex > this.#log.index;
     if (hasBacklog || !isConfirmed || log.problem !== null)
       log.runAfter(isUploadDue ? 0 : options.intervalMs, () => this.#uploadLog());
     if (archive.cancellation !== "" && !isCanceling)
       this.#tasks.resume.runAfter(0, () => this.#resume(archive.cancellation));
+    if (this.#isFlushUploaded() && !list.isRunning) this.#scanDueAtMs = 0;
     const hasNewKey = keysInUse(this.#setup).some(
       (id) => !archive.keys.some((one) => one.id === id && one.until === null),
     );
@@ -171,6 +184,7 @@ export class Leadership {
     const totalBytes = Math.max(bytes, Math.floor(coverage.fulls.at(-1)?.bytes ?? stateBytes));
     return {
       isListed: catalog !== null,
+      isFlushing: this.#flushIndex !== null,
       archivedRevision: this.#log.point.revision,
       lagMs: this.#log.lagMs(),
       logShare:
@@ -191,6 +205,10 @@ export class Leadership {
         return problem ? [{ task, code: problem.code, message: problem.message }] : [];
       }),
     };
+  }
+
+  #isFlushUploaded(): boolean {
+    return this.#flushIndex !== null && this.#flushIndex <= this.#log.index;
   }
 
   async #uploadLog(): Promise<void> {
@@ -294,7 +312,9 @@ export class Leadership {
     if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
       this.#scanDueAtMs = runtime.monotonicMs() + options.scanMs;
       neighbors.forget();
+      const flushed = this.#isFlushUploaded() ? this.#flushIndex : null;
       await this.#scan();
+      if (this.#flushIndex === flushed) this.#flushIndex = null;
     }
     await neighbors.update(tenure.timelines);
   }

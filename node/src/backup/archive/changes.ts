@@ -1,6 +1,19 @@
 /** Lists what writes have done. Entries alone can't tell, so it replays them and reads events. */
-import type { ArchivedChange, JsonKey, RestoreTarget } from "@kvcluster/protocol";
-import { ArchiveError, type Catalog, chainsOf, compareTo, Timelines } from "../../archive/index.ts";
+import type {
+  ArchivedChange,
+  ArchivedChanges,
+  JsonKey,
+  RestorablePeriod,
+  RestoreTarget,
+} from "@kvcluster/protocol";
+import {
+  ArchiveError,
+  type Catalog,
+  chainsOf,
+  compareTo,
+  notRestorable,
+  Timelines,
+} from "../../archive/index.ts";
 import { isVisibleEvent, toBound, toRevision } from "../../kv/index.ts";
 import { keyToJson } from "../../service/index.ts";
 import { type ArchivedState, EngineReader } from "../../storage/index.ts";
@@ -19,12 +32,15 @@ export interface ChangesQuery {
 }
 
 /** The last `limit` matching revisions up to the reader's target, oldest first. Skips gaps. */
-export async function listChanges(reader: Reader, query: ChangesQuery): Promise<object> {
+export async function listChanges(reader: Reader, query: ChangesQuery): Promise<ArchivedChanges> {
   const timelines = new Timelines(reader.store);
   const store = await timelines.select(reader.timeline, reader.target).catch((error: unknown) => {
     if (!(error instanceof ArchiveError && error.code === "ARCHIVE_GAP")) throw error;
     return timelines.select(reader.timeline, { type: "latest" });
   });
+  const [timeline, parent] = [store.id, store.parent || null];
+  const end = store.periods.at(-1)?.to;
+  if (end === undefined) throw notRestorable([], reader.target);
   const from = query.from ?? defaultStart(store.home, reader.target);
   const changes: ArchivedChange[] = [];
   const keepLast = (): void => {
@@ -54,13 +70,26 @@ export async function listChanges(reader: Reader, query: ChangesQuery): Promise<
     }
   }
   keepLast();
-  return { from, changes, omitted: count - changes.length };
+  const gaps = gapsBetween(store.periods, from, reader.target);
+  return { timeline, parent, from, changes, omitted: count - changes.length, end, gaps };
+}
+
+function gapsBetween(
+  periods: readonly RestorablePeriod[],
+  start: RestoreTarget,
+  end: RestoreTarget,
+): ArchivedChanges["gaps"] {
+  return periods
+    .map((period, at) => ({ from: periods[at - 1]?.to ?? null, to: period.from }))
+    .filter(({ from, to }) => compareTo(to, start) > 0 && (!from || compareTo(from, end) < 0))
+    .filter(({ to }) => to.revision > 1 && start.type !== "latest");
 }
 
 function defaultStart({ fulls, ranges }: Catalog, end: RestoreTarget): RestoreTarget {
   const near =
     end.type === "revision" ? fulls.findLast((one) => compareTo(one, end) <= 0) : ranges.at(-1);
-  const endMs = end.type === "time" ? end.timeMs : (near?.timeMs ?? DEFAULT_PERIOD_MS);
+  const nearMs = near?.timeMs ?? DEFAULT_PERIOD_MS;
+  const endMs = end.type === "time" ? Math.min(end.timeMs, nearMs) : nearMs;
   return { type: "time", timeMs: endMs - DEFAULT_PERIOD_MS };
 }
 

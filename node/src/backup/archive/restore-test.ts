@@ -61,6 +61,7 @@ export async function testRestore(reader: Reader): Promise<object> {
   return {
     timeline: store.id,
     revision: Math.max(...shards.map(({ revision }) => revision)),
+    end: store.periods.at(-1)?.to,
     shards: shards.length,
     keys: shards.reduce((sum, { keys }) => sum + keys, 0),
     durationMs: passed.durationMs,

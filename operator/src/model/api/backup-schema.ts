@@ -151,11 +151,18 @@ export const archiveRestoreSchema = Type.Object(
       text("Cluster ID of the store to restore. Needed if the history has branched.", { max: 64 }),
     ),
     toTime: Type.Optional(
-      matching("Restore the state at this time. Left out: the latest state.", {
-        max: 64,
-        pattern: "[0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})",
-        message: "must be a time with an offset, such as 2026-05-04T13:59:00Z",
-      }),
+      matching(
+        "Restore the state at this time, or at an age such as `15m`, which counts back from the " +
+          "creation of the KVCluster. Left out: the latest state.",
+        {
+          max: 64,
+          pattern:
+            "([0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})" +
+            "|([0-9]+[smhd])+)",
+          message:
+            "must be a time with an offset, such as 2026-05-04T13:59:00Z, or an age such as 15m",
+        },
+      ),
     ),
     toRevision: Type.Optional(count("Restore the state after this revision.")),
     ifEmpty: oneOf("`StartBlank` has no effect if `spec.backup` names another archive.", {

@@ -134,6 +134,7 @@ function requeueOf(actions: readonly Action[], status: Plan["status"]): number {
   if (status.sharding?.move !== undefined) return requeueMs.waiting;
   if (conditionOf(status, "Degraded")?.status === "True") return requeueMs.degraded;
   const backup = [conditionOf(status, "Archiving"), conditionOf(status, "Restorable")];
-  if (backup.some((one) => one !== null && one.status !== "True")) return requeueMs.degraded;
+  if (backup.some((one) => one !== null && one.status !== "True" && one.reason !== "NotConfigured"))
+    return requeueMs.degraded;
   return requeueMs.settled;
 }

@@ -5,6 +5,7 @@ import { jsonResponse, type Route, route } from "../route.ts";
 
 const actions = [
   ["status", "Get the restorable periods, and the state of archiving"],
+  ["flush", "Archive everything up to now, and list the archive again"],
   ["full", "Start a full backup to the archive"],
   ["demote", "Make the store read-only, so that a standby can take over without loss"],
 ] as const;

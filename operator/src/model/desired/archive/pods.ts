@@ -1,4 +1,5 @@
 /** The pods that run `backup-tool`: to plan a restore, to restore, to follow, and to test. */
+import { formatTarget, parseTarget } from "@kvcluster/protocol";
 import { RESTORE_TIMEOUT_SECONDS } from "../../api/bootstrap-schema.ts";
 import type { ArchiveLocation, KVCluster } from "../../api/types.ts";
 import type { KubeObject } from "../../kube-object.ts";
@@ -13,6 +14,7 @@ import {
   restorePodName,
 } from "../../names.ts";
 import { hasSharding, namesOf, storeOf } from "../../store.ts";
+import { parseTime } from "../../time.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import type { JsonObject } from "../json.ts";
 import { childMetadata } from "../metadata.ts";
@@ -95,6 +97,18 @@ export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string 
   return stableHash({ archive, timeline, toTime, toRevision, ifEmpty, follow, shards });
 }
 
+/** An age counts from the KVCluster's creation, so that every attempt restores the same moment. */
+function pointOf(
+  { metadata }: KVCluster,
+  { toTime, toRevision }: ArchiveRestore,
+): string | undefined {
+  if (toTime === undefined) return toRevision?.toString();
+  const createdMs = parseTime(metadata.creationTimestamp ?? "");
+  const isAge = parseTime(toTime) === null;
+  const target = isAge && createdMs !== null ? parseTarget(toTime, createdMs) : null;
+  return target === null ? toTime : formatTarget(target);
+}
+
 /** Chooses the timeline and the point for all shards. The kubelet retries it with a backoff. */
 export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
   const { cluster } = inputs;
@@ -104,7 +118,7 @@ export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): Ku
     command: "plan",
     args: [
       ...option("--timeline", restore.timeline),
-      ...option("--to", restore.toTime ?? restore.toRevision),
+      ...option("--to", pointOf(cluster, restore)),
       ...option("--promote", restore.promote?.toLowerCase()),
       ...(restore.ifEmpty === "StartBlank" ? ["--allow-empty"] : []),
       ...keyArguments(cluster),

@@ -1,5 +1,7 @@
 /** The alerts of a KVCluster with `spec.backup`. */
+
 import type { KVCluster } from "../../api/types.ts";
+import { testAgeDaysMax } from "../archive/test-schedule.ts";
 import type { Alert } from "./alert.ts";
 import { SHARD } from "./cluster-alerts.ts";
 import { joinedSeriesOf, type Series, titleOf } from "./series.ts";
@@ -89,7 +91,7 @@ function archiveAlerts(of: Series, title: string): Alert[] {
       expression: `${of("kvcluster_backup_failing", 'task=~"list|delete"')} == 1`,
       after: "30m",
       summary: `${title} can't list or delete its backups.`,
-      description: "The archive keeps growing, and keeps data beyond the retention period.",
+      description: "Expired data is kept. If listings fail, the archive may also be incomplete.",
     },
     {
       name: "KVClusterRestoreTestFailed",
@@ -102,17 +104,8 @@ function archiveAlerts(of: Series, title: string): Alert[] {
   ];
 }
 
-/** An upper bound for the days between two runs of a cron schedule. */
-function daysBetweenRuns(schedule: string): number {
-  const [, , day, month, weekday] = schedule.split(" ");
-  if (month !== "*") return 366;
-  // Some months lack the days after the 28th.
-  if (day !== "*") return /^(29|30|31)/.test(day ?? "") ? 62 : 31;
-  return weekday === "*" ? 1 : 7;
-}
-
 function overdueTestAlert(cluster: KVCluster, of: Series, schedule: string): Alert {
-  const days = daysBetweenRuns(schedule) + 1;
+  const days = testAgeDaysMax(schedule);
   const olderThanLimit = (time: string): string => `time() - ${time} > ${days} * 86400`;
   const tested = of("kvcluster_backup_last_test_timestamp_seconds");
   // A first test is due if the archive or Prometheus shows that backups were on that long ago.

@@ -18,6 +18,7 @@ import { isBeingDeleted } from "../facts/store-views.ts";
 import type { RestoreState } from "../recovery/restore-state.ts";
 import { startErrors } from "../secrets/secrets.ts";
 import { conditionOf } from "../status/condition.ts";
+import { keyAdvice } from "./advice.ts";
 import { whyShardVolumesBlock, whyVolumesBlock } from "./old-volumes.ts";
 
 /** Errors of the tool that no retry overcomes until a person has acted. */
@@ -115,13 +116,19 @@ function planning({ cluster, planPod }: Observed, restore: ArchiveRestore): Rest
     restore.promote === "Planned"
       ? "is waiting for the primary's demotion (`kubectl kv demote`, or set promote: Forced)"
       : "is reading the archive";
-  const state = describePod(planPodName(cluster.metadata.name), planPod ?? null, task);
+  const state = describePod(cluster, planPod ?? null, {
+    name: planPodName(cluster.metadata.name),
+    task,
+  });
   return { ...state, work: { isPlanning: true, isFollowing } };
 }
 
 function restoring(observed: Observed, { follow }: ArchiveRestore, plan: string): RestoreState {
   const name = restorePodName(observed.cluster.metadata.name);
-  const state = describePod(name, observed.restorePod, "is restoring the archive");
+  const state = describePod(observed.cluster, observed.restorePod, {
+    name,
+    task: "is restoring the archive",
+  });
   return { ...state, work: { plan, isFollowing: follow } };
 }
 
@@ -130,7 +137,7 @@ function following({ cluster, restorePod, shards = [] }: Observed): RestoreState
   const work = { isFollowing: true };
   if (restorePod?.isReady !== true || restorePod.isLeaving) {
     const task = "hasn't caught up with the archive (see its log)";
-    return { ...describePod(restorePodName(name), restorePod, task), work };
+    return { ...describePod(cluster, restorePod, { name: restorePodName(name), task }), work };
   }
   const count = Math.min(cluster.status?.restore?.shards ?? 1, cluster.spec.sharding?.shards ?? 1);
   const behind = shards.slice(0, count - 1).flatMap(({ number, cluster: shard }) => {
@@ -139,14 +146,18 @@ function following({ cluster, restorePod, shards = [] }: Observed): RestoreState
     return available?.message ?? `waiting for ${shardName(name, number)} to be created`;
   });
   if (behind.length > 0) return { type: "running", why: behind.join("; "), work };
-  const why = "the standby has caught up with the archive, and serves nothing until it is promoted";
+  const all = cluster.status?.restore?.shards ?? 1;
+  const part = count < all ? `${count} of the ${all} shards (raise spec.sharding.shards) of ` : "";
+  const why =
+    `the standby has caught up with ${part}the archive, ` +
+    "and serves nothing until it is promoted";
   return { type: "standby", why, work };
 }
 
 function describePod(
-  name: string,
+  cluster: KVCluster,
   pod: ObservedRestorePod | ObservedPlanPod | null,
-  task: string,
+  { name, task }: { readonly name: string; readonly task: string },
 ): RestoreState {
   if (pod?.isLeaving) return { type: "running", why: `waiting for pod ${name} to be deleted` };
   const outcome = pod?.outcome;
@@ -156,7 +167,9 @@ function describePod(
         ? "fix the cause, then delete the pod to retry"
         : "it retries by itself, or at once if you delete it";
     const type = LASTING_ERROR.test(outcome.why) ? "blocked" : "failed";
-    return { type, why: `pod ${name}: ${outcome.why}; ${remedy}` };
+    const restore = archiveRestoreOf(cluster);
+    const key = restore && keyAdvice(cluster, restore, outcome.why);
+    return { type, why: `pod ${name}: ${outcome.why}; ${key ? `${key}; ` : ""}${remedy}` };
   }
   const problem = outcome?.type === "running" && outcome.problem ? `: ${outcome.problem}` : "";
   return { type: "running", why: `pod ${name} ${task}${problem}` };

@@ -6,7 +6,7 @@ import { clusterWith, inputsWith, settled } from "../../../../testing/model/desi
 import { CLUSTER_ID, NOW, observe } from "../../../../testing/model/scene.ts";
 import type { Condition, KVClusterStatus } from "../../api/types.ts";
 import { archiveRestoreOf } from "../../desired/archive/location.ts";
-import { requestOf } from "../../desired/archive/pods.ts";
+import { buildPlanPod, requestOf } from "../../desired/archive/pods.ts";
 import type { Observed } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
 import type { Plan } from "../action.ts";
@@ -41,7 +41,9 @@ test("any shard's problem shows in Archiving and Restorable, and in no other con
   const lastTest = { timeMs: NOW, durationMs: 1, error: "" };
   const cases: readonly (readonly [Partial<ShardBackupStatus>, RegExp, RegExp])[] = [
     [{}, /^True UpToDate/, /^True Untested/],
-    [{ lastTest }, /^True/, /^True Tested/],
+    [{ lastTest }, /^True/, /^True Untested/],
+    [{ lagMs: 90_000 }, /^False Lagging/, /^True .*latest writes may be missing/],
+    [failing("list"), /^False UploadsFailing/, /^Unknown .*AccessDenied/],
     [{ lastTest: { ...lastTest, error: "DAMAGED" } }, /^True/, /^False TestFailed: .*DAMAGED/],
     [{ hasKeyRecovery: false }, /^True/, /^True NoKeyRecovery/],
     [{ isEnabled: false, isListed: false }, /^False Starting/, /^Unknown/],
@@ -132,4 +134,66 @@ test("a standby that stays behind becomes Degraded, and a pod on a lost machine 
   const isForced = ({ actions }: Plan): boolean =>
     actions.some((one) => "force" in one && one.force);
   assert.deepEqual([early, late].map(isForced), [false, true]);
+});
+
+test("a restore test counts until the next one is overdue, or until a gap", () => {
+  const testedAt = (timeMs: number, periodMs: number): string => {
+    const point = { revision: 1, timeMs: periodMs };
+    const lastTest = { timeMs, durationMs: 1, error: "" };
+    const report = backupReport({ lastTest, periods: [{ from: point, to: point }] });
+    return shown(planWith(report), "Restorable");
+  };
+  assert.match(testedAt(NOW - 7 * 86_400_000, 0), /^True Tested/);
+  assert.match(testedAt(NOW - 9 * 86_400_000, 0), /^True TestOutdated: .* 8 days ago/);
+  assert.match(testedAt(NOW - 2000, NOW - 1000), /^True TestOutdated: .* newer/);
+});
+
+test("a store from an archive warns until it has an archive of its own", () => {
+  const archive = { s3: { url: "s3://b/p" } };
+  const { bootstrap } = clusterWith({ bootstrap: { restore: { archive } } }).spec;
+  const restored = { clusterId: CLUSTER_ID, restore: { mode: "Restore", request: "" } } as const;
+  for (const scene of [{ spec: { bootstrap } }, { status: restored }]) {
+    const planned = planner(observe(scene), defaults);
+    assert.match(shown(planned, "Archiving"), /^False NotConfigured: .*set spec.backup/);
+    assert.ok(planned.statusEvents.some(({ reason }) => reason === "BackupAtRisk"));
+  }
+  assert.equal(conditionOf(planner(observe({}), defaults).status, "Archiving"), null);
+});
+
+test("a store without data names its archive, and saves the key ring before any deletion", () => {
+  const observed = observeWith({ s3: { url: "s3://b/p" } });
+  const nodes = observed.nodes.map(
+    (node) => ({ ...node, phase: "blank", identity: null, status: null }) as const,
+  );
+  assert.match(
+    shown(planner({ ...observed, nodes }, defaults), "Available"),
+    /^False DataLost: .*archive s3:\/\/b\/p.*get secret \S+-keyring.*Then delete/,
+  );
+});
+
+test("a restore that lacks a key names the Secret to create", () => {
+  for (const [more, name] of [
+    [{}, "\\S+-recovery-key"],
+    [{ recoveryKeySecret: "mine" }, "mine"],
+  ] as const) {
+    const archive = { s3: { url: "s3://b/p" }, ...more };
+    const inputs = inputsWith({ bootstrap: { restore: { archive } }, tls: { mode: "Disabled" } });
+    const outcome = { type: "retrying", why: "ARCHIVE_KEY_MISSING: it needs key k1" } as const;
+    const planPod = { name: "p", uid: "u", intent: "", request: "", isLeaving: false, outcome };
+    const planned = plan(
+      settled(inputs, { planPod, cluster: { ...inputs.cluster, status: {} } }),
+      defaults,
+    );
+    const command = `kubectl -n \\S+ create secret generic ${name} --from-file=recovery-key=FILE`;
+    assert.match(shown(planned, "Available"), new RegExp(command));
+  }
+});
+
+test("an age in toTime counts back from the creation of the KVCluster", () => {
+  const archive = { s3: { url: "s3://b/p" }, toTime: "1h30m" };
+  const inputs = inputsWith({ bootstrap: { restore: { archive } } });
+  const metadata = { ...inputs.cluster.metadata, creationTimestamp: "2026-05-04T14:00:00Z" };
+  const cluster = { ...inputs.cluster, metadata };
+  const pod = buildPlanPod({ ...inputs, cluster }, archiveRestoreOf(cluster) ?? assert.fail());
+  assert.match(JSON.stringify(pod), /"--to","2026-05-04T12:30:00.000Z"/);
 });

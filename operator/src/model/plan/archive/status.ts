@@ -2,11 +2,13 @@
  * `status.backup`, the conditions Archiving and Restorable, and their Events. They never affect
  * another condition, and they don't change with each upload.
  */
+
 import type { BackupProblem, BackupStatus, RestorablePeriod } from "@kvcluster/protocol";
 import { backupLimits } from "../../api/backup-schema.ts";
 import type { ArchiveStatus, Condition, KVClusterStatus } from "../../api/types.ts";
+import { testAgeDaysMax } from "../../desired/archive/test-schedule.ts";
 import { isShard } from "../../store.ts";
-import { formatTime, parseTime } from "../../time.ts";
+import { durationMs, formatTime, parseTime } from "../../time.ts";
 import type { EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { conditionOf, type Finding, type Problem, toCondition } from "../status/condition.ts";
@@ -14,8 +16,9 @@ import type { ArchivingReason, RestorableReason } from "../status/reasons.ts";
 import { event } from "../steps/step.ts";
 
 const PERIOD_STEP_MS = 300_000;
-/** Twice the longest `spec.backup.interval`. */
-const LAG_MS_MAX = 600_000;
+/** How long an entry may wait beyond twice `spec.backup.interval`. */
+const UPLOAD_MS_MAX = 60_000;
+const DAY_MS = 86_400_000;
 /** A standby's pod that restarts has to import a full backup again. */
 const STANDBY_BEHIND_AFTER_MS = 900_000;
 const MESSAGE_CHARACTERS_MAX = 1_000;
@@ -76,7 +79,11 @@ function periodsOf(report: BackupStatus, shown: Period | undefined): readonly Pe
 
 function lastTestOf({ shards }: BackupStatus): ArchiveStatus["lastTest"] {
   const tests = shards.flatMap(({ lastTest }) => lastTest ?? []);
-  const test = tests.find(({ error }) => error !== "") ?? tests[0];
+  // A passed test counts only if it has covered every shard.
+  const oldest = tests.toSorted((one, other) => one.timeMs - other.timeMs)[0];
+  const test =
+    tests.find(({ error }) => error !== "") ??
+    (tests.length === shards.length ? oldest : undefined);
   if (test === undefined) return undefined;
   return {
     time: formatTime(test.timeMs),
@@ -85,10 +92,23 @@ function lastTestOf({ shards }: BackupStatus): ArchiveStatus["lastTest"] {
   };
 }
 
+const NOT_CONFIGURED: Finding<ArchivingReason> = {
+  status: "False",
+  reason: "NotConfigured",
+  message: "the store begins with an archive, but has no backups of its own: set spec.backup",
+};
+
+/** The status remembers it after `spec.bootstrap` was removed. */
+function comesFromArchive({ cluster }: Facts): boolean {
+  const isRestored = cluster.status?.restore?.mode === "Restore";
+  return !isShard(cluster) && (isRestored || cluster.spec.bootstrap.restore?.archive !== undefined);
+}
+
 export function backupConditions(facts: Facts): readonly Condition[] {
-  if (!isReported(facts)) return [];
   const { status: live = {}, metadata } = facts.cluster;
   const history = { live, generation: metadata.generation, now: facts.now };
+  if (!isReported(facts))
+    return comesFromArchive(facts) ? [toCondition("Archiving", NOT_CONFIGURED, history)] : [];
   return [
     toCondition("Archiving", findArchiving(facts), history),
     toCondition("Restorable", findRestorable(facts), history),
@@ -131,15 +151,16 @@ function findArchiving(facts: Facts): Finding<ArchivingReason> {
   }
   const failure = quote(facts, "Archiving", ["log", "full"]);
   if (failure !== null) return { status: "False", reason: "UploadsFailing", message: failure };
-  if (backup.shards.some(({ lagMs, logShare }) => lagMs > LAG_MS_MAX || logShare >= 0.5)) {
+  const lagMsMax = 2 * durationMs(facts.cluster.spec.backup?.interval ?? "0s") + UPLOAD_MS_MAX;
+  if (backup.shards.some(({ lagMs, logShare }) => lagMs > lagMsMax || logShare >= 0.5)) {
     const message = "uploads don't keep up with the writes, so the archive may get a gap";
     return { status: "False", reason: "Lagging", message };
   }
-  const cleanup = quote(facts, "Archiving", ["list", "delete"]);
-  if (backup.shards.some(({ isListed }) => !isListed)) {
-    if (cleanup === null) return notReported(facts);
-    return { status: "False", reason: "UploadsFailing", message: cleanup };
-  }
+  // Without a listing, a leader can't know that its uploads continue what the archive has.
+  const listing = quote(facts, "Archiving", ["list"]);
+  if (listing !== null) return { status: "False", reason: "UploadsFailing", message: listing };
+  if (backup.shards.some(({ isListed }) => !isListed)) return notReported(facts);
+  const cleanup = quote(facts, "Archiving", ["delete"]);
   if (cleanup !== null) return { status: "True", reason: "RetentionFailing", message: cleanup };
   return { status: "True", reason: "UpToDate", message: "new writes are archived" };
 }
@@ -159,14 +180,34 @@ function findRestorable(facts: Facts): Finding<RestorableReason> {
     const message = `the restore test of ${test.time} failed with ${test.error}`;
     return { status: "False", reason: "TestFailed", message };
   }
+  const listing = quote(facts, "Restorable", ["list"]);
+  if (listing !== null) return { ...notReported(facts), message: listing };
   if (backup.shards.some(({ hasKeyRecovery }) => !hasKeyRecovery)) {
     const message =
       "the archive is unreadable if the key ring's Secret is lost: set spec.backup.recoveryKeys";
     return { status: "True", reason: "NoKeyRecovery", message };
   }
-  return test === undefined
-    ? { status: "True", reason: "Untested", message: "no restore test has run yet" }
-    : { status: "True", reason: "Tested", message: `the restore test of ${test.time} passed` };
+  const { reason, message } = judgeTest(facts, backup);
+  const isBehind = findArchiving(facts).status === "False";
+  const limit = isBehind ? "; the latest writes may be missing: see Archiving" : "";
+  return { status: "True", reason, message: `${message}${limit}` };
+}
+
+function judgeTest(
+  { cluster, now }: Facts,
+  backup: BackupStatus,
+): Omit<Finding<RestorableReason>, "status"> {
+  const test = lastTestOf(backup);
+  if (test === undefined)
+    return { reason: "Untested", message: "no restore test has covered the whole store yet" };
+  const passed = `the restore test of ${test.time} passed`;
+  const testedMs = Math.min(...backup.shards.map(({ lastTest }) => lastTest?.timeMs ?? 0));
+  const days = testAgeDaysMax(cluster.spec.backup?.test.schedule ?? "");
+  if (now - testedMs > days * DAY_MS)
+    return { reason: "TestOutdated", message: `${passed}, but that is more than ${days} days ago` };
+  if (testedMs < (backup.periods.at(-1)?.from.timeMs ?? 0))
+    return { reason: "TestOutdated", message: `${passed}, but the present backups are all newer` };
+  return { reason: "Tested", message: passed };
 }
 
 /** A standby has no nodes, so no metric shows that it has stopped following. */
@@ -177,8 +218,8 @@ export function findStandbyProblems({ restore, restoreStatus }: Facts): readonly
 }
 
 const WARNINGS: ReadonlySet<string> = new Set<ArchivingReason | RestorableReason>([
-  ...(["Misconfigured", "UploadsFailing", "Lagging", "RetentionFailing"] as const),
-  ...(["TestFailed", "NoKeyRecovery"] as const),
+  ...(["NotConfigured", "Misconfigured", "UploadsFailing", "Lagging", "RetentionFailing"] as const),
+  ...(["TestFailed", "TestOutdated", "NoKeyRecovery"] as const),
 ]);
 
 export function backupEvents(facts: Facts, status: KVClusterStatus): readonly EventIntent[] {

@@ -3,6 +3,7 @@
  * One that has lost its data never votes again, and only a quorum could replace it.
  */
 
+import { restoreAdvice } from "../archive/advice.ts";
 import { DEGRADED_AFTER_MS } from "../limits.ts";
 import { type Facts, quorumOf } from "./facts.ts";
 import type { MemberFact } from "./members.ts";
@@ -86,7 +87,7 @@ export function whyRecoveryIsRequired(facts: Facts): string | null {
       : `Keep the volumes of ${namesOf(corrupt)}, which may still be partly readable. `;
   const remedy =
     survivors.length === 0
-      ? `No member has usable data: restore a backup (docs/operations/backup.md). ${keep}`.trimEnd()
+      ? `No member has usable data: ${restoreAdvice(cluster)}. ${keep}`.trimEnd()
       : `${keep}Don't delete the volumes of ${namesOf(survivors)}. ` +
         `To recover from them, run: kubectl kv recover ${name} -n ${namespace}`;
   const count = `at most ${left} of ${quorum.voters} voters have their data`;

@@ -9,10 +9,12 @@
  * Until that write, the old volumes are only read, and deleting the KVRestore cancels everything.
  * docs/adr/0010-recovery.md has the reasons.
  */
+
 import { VOLUME_MESSAGE_CHARACTERS_MAX } from "../../api/restore-schema.ts";
 import type { KVRestore, VolumeReport } from "../../api/types.ts";
 import { inspectionPodName, podName, salvagePodName } from "../../names.ts";
 import type { Observed, ObservedClaim, RecoveryOutcome } from "../../observed.ts";
+import { restoreAdvice } from "../archive/advice.ts";
 import { hasFormerClass } from "../facts/storage-move.ts";
 import { currentGeneration, generationOf } from "./volume-generation.ts";
 
@@ -90,7 +92,12 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
   const [best] = intact.toSorted(byLastEntry);
   const source = jobs.find(({ member }) => member === best?.name);
   if (best === undefined || source === undefined || !hasMember(observed, intact)) {
-    return { ...known, stage: "NoSurvivor", message: describeNoSurvivor(intact), isBlocked: true };
+    return {
+      ...known,
+      stage: "NoSurvivor",
+      message: describeNoSurvivor(observed, intact),
+      isBlocked: true,
+    };
   }
   const salvage = salvageOf(observed, source, best);
   if (salvage.result === null) {
@@ -109,8 +116,8 @@ function hasMember({ cluster }: Observed, volumes: readonly VolumeReport[]): boo
   return members.length === 0 || volumes.some(({ name }) => members.includes(name));
 }
 
-function describeNoSurvivor(retained: readonly VolumeReport[]): string {
-  const message = "no member has usable data: restore a backup (docs/operations/backup.md)";
+function describeNoSurvivor({ cluster }: Observed, retained: readonly VolumeReport[]): string {
+  const message = `no member has usable data: ${restoreAdvice(cluster)}`;
   if (retained.length === 0) return message;
   const names = retained.map(({ name }) => name).join(", ");
   return `${message}. The volumes of ${names} have older data, but they are no longer members`;

@@ -2,6 +2,7 @@
 
 import { selectorLabels } from "../../names.ts";
 import { isShard } from "../../store.ts";
+import { archiveAdvice } from "../archive/advice.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { isEndpoint, whyWritesAreRejected } from "../facts/availability.ts";
 import { describeQuorum, type Facts, leaderOf } from "../facts/facts.ts";
@@ -42,7 +43,10 @@ export function findAvailable(facts: Facts, children: ChildrenPlan): Availabilit
   if (isDataLost(facts)) {
     const what = `every node is blank, and the store was ${clusterId}`;
     const isSharded = isShard(facts.cluster) || facts.sharding !== null;
-    return unavailable("DataLost", `${what}. ${isSharded ? SHARDED_RECOVERY : RECOVERY}`);
+    const archive = archiveAdvice(facts.cluster);
+    const fromFile = isSharded ? SHARDED_RECOVERY : RECOVERY;
+    const remedy = archive === null ? fromFile : `It is never bootstrapped again: ${archive}`;
+    return unavailable("DataLost", `${what}. ${remedy}`);
   }
   const leader = leaderOf(facts);
   if (leaderView !== null && leader?.isHealthy === true) {

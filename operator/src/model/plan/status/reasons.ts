@@ -76,6 +76,7 @@ export const conditionReasons = {
     "UpToDate",
     "RetentionFailing",
     "Starting",
+    "NotConfigured",
     "Misconfigured",
     "UploadsFailing",
     "Lagging",
@@ -84,6 +85,7 @@ export const conditionReasons = {
   Restorable: [
     "Tested",
     "Untested",
+    "TestOutdated",
     "NoKeyRecovery",
     "FullBackupNeeded",
     "TestFailed",

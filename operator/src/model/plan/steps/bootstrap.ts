@@ -3,7 +3,9 @@
  * must have reported that it is blank. A single node that has an identity or doesn't respond
  * prevents it.
  */
+
 import { SAVED_STATUS_ANNOTATION } from "../../names.ts";
+import { archiveAdvice } from "../archive/advice.ts";
 import { mayStartBlank } from "../archive/restore.ts";
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";
@@ -28,14 +30,14 @@ export const bootstrap: Step = (facts) => {
   if (shardOf?.joined === true) {
     const message =
       `all nodes are blank, but store ${shardOf.name} has this shard. Put its volumes back, or ` +
-      "restore a backup into a new KVCluster";
+      (archiveAdvice(cluster) ?? "restore a backup into a new KVCluster");
     return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
   }
   if (facts.inheritedId !== null) {
     const claims = instances.flatMap(({ claim }) => claim?.name ?? []).join(" ");
     const message =
       `all nodes are blank, but their volume claims held cluster ${facts.inheritedId}. Put the ` +
-      "volumes back or restore a backup. To start with an empty store: kubectl -n " +
+      `volumes back or ${restoreClaims(facts)}. To start with an empty store: kubectl -n ` +
       `${cluster.metadata.namespace} annotate pvc ${claims} ${SAVED_STATUS_ANNOTATION}-`;
     return { type: "blocked", reason: "Bootstrapping", message, event: "DataLost" };
   }
@@ -56,6 +58,15 @@ export const bootstrap: Step = (facts) => {
     events: [event("Bootstrapping", message)],
   };
 };
+
+/** This KVCluster has no store yet, so it restores its archive as soon as the claims are gone. */
+function restoreClaims({ cluster }: Facts): string {
+  if (cluster.spec.backup === undefined) return "restore a backup";
+  return (
+    "restore the archive of spec.backup: keep all Secrets, and delete the StatefulSet " +
+    `${cluster.metadata.name} and these claims`
+  );
+}
 
 function whyAwaited({ instances, cluster }: Facts, ordinal: number): readonly string[] {
   const instance = instances.find((one) => one.ordinal === ordinal);

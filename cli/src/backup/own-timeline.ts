@@ -1,0 +1,125 @@
+/**
+ * Points a reader at the timeline of the cluster that `kv` is meant for. If that cluster runs, it
+ * first archives everything up to the requested point.
+ */
+import type { BackupStatus, ClusterAdmin } from "@kvcluster/client";
+import { archivingProblemOf, revisionOf } from "@kvcluster/client/health";
+import { KVClientError, pause } from "@kvcluster/client/internal";
+import type { RestoreTarget } from "@kvcluster/protocol";
+import { LOCAL_CONTEXT } from "../contexts.ts";
+import { escapeControls } from "../output/yaml.ts";
+import type { Session } from "../session.ts";
+import { currentContext, dataDir } from "../settings.ts";
+import { warn } from "./display.ts";
+import {
+  archiveUrl,
+  isRunning,
+  type LocalRecord,
+  localRecord,
+  readerFlags,
+  type SourceFlags,
+  type ToolFlags,
+  targetOf,
+} from "./source.ts";
+import { withSignal } from "./tool.ts";
+
+/** The archive must stay readable while its cluster is down. */
+const STATUS_MS_MAX = 2_000;
+const FLUSH_MS_MAX = 20_000;
+const POLL_MS = 100;
+/** A leader whose clock is behind has to archive another entry. */
+const POLLS_PER_FLUSH = 20;
+
+/** Like `readerFlags`, but without `--timeline` it selects the cluster's own timeline. */
+export async function ownReaderFlags(
+  session: Session,
+  words: readonly string[],
+  flags: SourceFlags,
+): Promise<ToolFlags> {
+  const { env } = session.streams;
+  const [url, record] = [archiveUrl(session, words), localRecord(session)];
+  const given = readerFlags(session, flags);
+  if (record.standby?.url === url)
+    return { ...given, timeline: flags.timeline ?? (record.standby.timeline || undefined) };
+  // A named archive may have outlived the cluster in the default directory.
+  const isNamed = (words[0] ?? env["KV_ARCHIVE"]) !== undefined;
+  const isLocal = record.archive?.url === url && (!isNamed || env["KV_DATA"] !== undefined);
+  const isLocalRunning = isRunning(dataDir(env));
+  const mayRun =
+    isLocalRunning || (!isLocal && currentContext(session.flags, env) !== LOCAL_CONTEXT);
+  const isMeant = ({ timeline, shards: [home] }: BackupStatus): boolean =>
+    home?.isEnabled === true &&
+    (flags.timeline ?? timeline) === timeline &&
+    (!isLocal || home.clusterId === record.clusterId);
+  const target = targetOf(String(given["to"] ?? "latest"), "--to");
+  const running = mayRun ? await askCluster(session, isMeant, target) : null;
+  if (!isLocal) return { ...given, "optional-own-timeline": running ?? undefined };
+  const isStopped = !isLocalRunning && flags.timeline === undefined;
+  return { ...given, "own-timeline": running ?? recordedTimeline(record), "no-wait": isStopped };
+}
+
+function recordedTimeline({ timeline, clusterId }: LocalRecord): string | undefined {
+  return timeline ?? clusterId ?? undefined;
+}
+
+/** @returns its timeline; null if it doesn't respond, denies the request, or isn't the one meant */
+function askCluster(
+  session: Session,
+  isMeant: (status: BackupStatus) => boolean,
+  target: RestoreTarget,
+): Promise<string | null> {
+  return session.withClient(async ({ admin }) => {
+    const status = await admin.backupStatus({ timeoutMs: STATUS_MS_MAX }).catch(nullIfRejected);
+    if (status === null || !isMeant(status)) return null;
+    const revision = revisionOf(status);
+    const isFuture =
+      (target.type === "time" && target.timeMs > Date.now()) ||
+      (target.type === "revision" && target.revision > revision);
+    const goal =
+      isFuture || target.type === "latest" ? ({ type: "revision", revision } as const) : target;
+    const latest = await withSignal(session, (signal) => flush(admin, { status, goal, signal }));
+    if (!reaches(latest, goal)) {
+      const problem = archivingProblemOf(latest);
+      const why = problem
+        ? escapeControls(`${problem.code}: ${problem.message}`)
+        : "see kv backup status";
+      await warn(
+        session,
+        `the cluster is at revision ${revision}, and its archive is behind: ${why}`,
+      );
+    }
+    return latest.timeline;
+  });
+}
+
+function nullIfRejected(error: unknown): null {
+  if (error instanceof KVClientError) return null;
+  throw error;
+}
+
+type Goal = Exclude<RestoreTarget, { readonly type: "latest" }>;
+
+function reaches({ periods }: BackupStatus, goal: Goal): boolean {
+  return periods.some(({ to }) =>
+    goal.type === "time" ? to.timeMs >= goal.timeMs : to.revision >= goal.revision,
+  );
+}
+
+/** @returns the last status, which may not reach the goal */
+async function flush(
+  admin: ClusterAdmin,
+  { status, goal, signal }: { status: BackupStatus; goal: Goal; signal: AbortSignal },
+): Promise<BackupStatus> {
+  const deadlineMs = performance.now() + FLUSH_MS_MAX;
+  const options = { timeoutMs: STATUS_MS_MAX };
+  let latest = status;
+  for (let poll = 0; !reaches(latest, goal) && performance.now() < deadlineMs; poll += 1) {
+    const call =
+      poll % POLLS_PER_FLUSH === 0 ? admin.flushBackup(options) : admin.backupStatus(options);
+    latest = (await call.catch(nullIfRejected)) ?? latest;
+    if (archivingProblemOf(latest) !== null) break;
+    await pause(POLL_MS, signal);
+    signal.throwIfAborted();
+  }
+  return latest;
+}

@@ -1,0 +1,103 @@
+/**
+ * Follows a running cluster's backups. It reports when they begin to work or to fail, records the
+ * timeline for the time when the cluster is stopped, and archives the last writes at the end.
+ */
+import { type BackupStatus, KVClientError, type KVStoreClient } from "@kvcluster/client";
+import { archivingProblemOf, isArchiving, isFlushed, revisionOf } from "@kvcluster/client/health";
+import { poll } from "./formation.ts";
+import { messageOf } from "./launch-error.ts";
+import type { RecoveryParts } from "./recovery.ts";
+
+/** Two uploads at the default interval, and the time that idle shards need to advance. */
+const FLUSH_MS_MAX = 12_000;
+const STATUS = { timeoutMs: 3_000 } as const;
+const POLL_MS = { running: 2_000, stopping: 100 } as const;
+
+interface WatchParts extends Pick<RecoveryParts, "directory" | "print" | "signal"> {
+  /** The watch closes it. */
+  readonly client: Pick<KVStoreClient, "close"> & {
+    readonly admin: Pick<KVStoreClient["admin"], "backupStatus" | "flushBackup">;
+  };
+}
+
+export class ArchiveWatch {
+  readonly #parts: WatchParts;
+  #watching: Promise<unknown> = Promise.resolve();
+  /** What was printed last, without the server's message, which may differ with each attempt. */
+  #shown = "";
+
+  constructor(parts: WatchParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns after the first report, and continues until the signal fires. */
+  async start(): Promise<void> {
+    const { signal } = this.#parts;
+    await this.#report();
+    const forever = { everyMs: POLL_MS.running, withinMs: Number.POSITIVE_INFINITY, signal };
+    this.#watching = poll(() => this.#report(), forever);
+  }
+
+  /** Call it after the signal has fired, and before the nodes stop. */
+  async finish(): Promise<void> {
+    const { client, print } = this.#parts;
+    await this.#watching;
+    print(await this.#flush().catch((error: unknown) => incomplete(messageOf(error))));
+    await client.close();
+  }
+
+  #record(status: BackupStatus): BackupStatus {
+    const { directory } = this.#parts;
+    const { timeline } = status;
+    if (timeline !== directory.record.timeline) directory.update({ timeline });
+    return status;
+  }
+
+  async #report(): Promise<null> {
+    const { client, directory, print } = this.#parts;
+    const status = await client.admin.backupStatus(STATUS).catch((error: unknown) => {
+      // A shard without a leader has nothing to report, and the screen shows that it has none.
+      if (error instanceof KVClientError) return null;
+      throw error;
+    });
+    const problem = status && archivingProblemOf(this.#record(status));
+    const works = status?.shards.every(isArchiving) === true;
+    const isListed = status?.shards.every((shard) => shard.isListed) === true;
+    const unproved = isListed ? "waits for a full backup" : this.#shown || "is starting";
+    const state = problem ? `fails with ${problem.code}` : works ? "works" : unproved;
+    const detail = problem ? `: ${problem.message}` : "";
+    if (state !== this.#shown)
+      print(`Archiving to ${directory.record.archive?.url} ${state}${detail}`);
+    this.#shown = state;
+    return null;
+  }
+
+  /**
+   * Nodes flush when they stop, but that doesn't finish a first full backup, advance idle shards
+   * to the revision of the others, or check that the earlier objects are still there.
+   */
+  async #flush(): Promise<string> {
+    const { admin } = this.#parts.client;
+    const revision = revisionOf(await admin.flushBackup(STATUS));
+    const check = async (): Promise<string | null> => {
+      const status = this.#record(await admin.backupStatus(STATUS));
+      if (isFlushed(status, revision))
+        return `The archive has all writes, up to revision ${revision}`;
+      const problem = archivingProblemOf(status);
+      return problem && incomplete(`${problem.code}: ${problem.message}`);
+    };
+    const { signal } = new AbortController();
+    const outcome = await poll(check, {
+      everyMs: POLL_MS.stopping,
+      withinMs: FLUSH_MS_MAX,
+      signal,
+    });
+    return outcome.type === "found"
+      ? outcome.value
+      : incomplete("the upload or its check hasn't finished");
+  }
+}
+
+function incomplete(why: string): string {
+  return `The archive may lack the last writes until the next start: ${why}`;
+}

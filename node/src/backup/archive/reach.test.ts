@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { RestoreTarget } from "@kvcluster/protocol";
+import { MemoryStore } from "../../../testing/archive/memory-store.ts";
+import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archive.ts";
+import { timelineName } from "../../archive/index.ts";
+import { awaitTime, findOwnTimeline } from "./reach.ts";
+
+/** A timeline with a full backup at `index`, and nine entries after it. */
+function begin(store: MemoryStore, clusterId: string, { index = 1, parent = "" } = {}) {
+  const name = timelineName.write(timelineAt(clusterId, index, { parent }));
+  return new SampleArchive(clusterId, store)
+    .add(`timelines/${name}`)
+    .fulls(index)
+    .log(index + 1, index + 9);
+}
+
+function sourceOf(store: MemoryStore, target: RestoreTarget) {
+  return { store, target, timeline: null, warn: () => undefined };
+}
+
+test("a cluster reads its own timeline or an ancestor, and never that of a drill", async () => {
+  const store = new MemoryStore();
+  begin(store, "a");
+  begin(store, "b", { index: 20, parent: "a" });
+  begin(store, "d", { index: 25, parent: "b" });
+  const find = (target: RestoreTarget, own = "b", isOptional = false) =>
+    findOwnTimeline(sourceOf(store, target), own, isOptional);
+  assert.equal(await find({ type: "latest" }), "b");
+  assert.equal(await find({ type: "revision", revision: 33 }), "b");
+  assert.equal(await find({ type: "time", timeMs: 50 }), "a");
+  assert.equal(await find({ type: "latest" }, "f", true), null);
+  await assert.rejects(find({ type: "latest" }, "f"), { code: "TIMELINE_NOT_FOUND" });
+});
+
+test("a reader waits for a recent time only while the archive may still grow", async () => {
+  const waitedMs = async (timeMs: number, startMs: number, isAlive: boolean): Promise<number> => {
+    const archive = begin(new MemoryStore(), "a");
+    let nowMs = startMs;
+    const sleep = (ms: number): Promise<void> => {
+      nowMs += ms;
+      if (isAlive && nowMs >= 4000) archive.log(11, 11, { timeMs: nowMs });
+      return Promise.resolve();
+    };
+    await awaitTime(sourceOf(archive.store, { type: "time", timeMs }), { now: () => nowMs, sleep });
+    return nowMs - startMs;
+  };
+  assert.equal(await waitedMs(100, 1000, true), 0);
+  assert.equal(await waitedMs(500, 1000, true), 3000);
+  assert.equal(await waitedMs(500, 1000, false), 70_000);
+  assert.equal(await waitedMs(90_000, 100_000, false), 0);
+  assert.equal(await waitedMs(2000, 1000, true), 0);
+});

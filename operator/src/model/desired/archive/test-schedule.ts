@@ -1,0 +1,14 @@
+/** When a restore test is overdue. The alert and the condition Restorable agree on it. */
+
+/** An upper bound for the days between two runs of a cron schedule. */
+function daysBetweenRuns(schedule: string): number {
+  const [, , day, month, weekday] = schedule.split(" ");
+  if (month !== "*") return 366;
+  // Some months lack the days after the 28th.
+  if (day !== "*") return /^(29|30|31)/.test(day ?? "") ? 62 : 31;
+  return weekday === "*" ? 1 : 7;
+}
+
+export function testAgeDaysMax(schedule: string): number {
+  return daysBetweenRuns(schedule) + 1;
+}
