@@ -552,12 +552,17 @@ spec:
                               message: give at most one of s3 and persistentVolumeClaim
                             - rule: "[has(self.toTime), has(self.toRevision), self.follow, self.ifEmpty == 'StartBlank'].filter(isSet, isSet).size() <= 1"
                               message: "give at most one of toTime, toRevision, follow and ifEmpty: StartBlank"
+                            - rule: "!has(self.asOf) || !(has(self.persistentVolumeClaim) || self.follow || self.ifEmpty == 'StartBlank')"
+                              message: "asOf needs a bucket, and can't be combined with follow or ifEmpty: StartBlank"
                             - rule: "!has(self.promote) || self.follow"
                               message: "promote needs follow: true"
                           properties:
                             s3:
                               type: object
                               description: An archive in an S3 bucket.
+                              x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyId) || (has(self.serverSideEncryption) && self.serverSideEncryption != 'AES256')"
+                                  message: "kmsKeyId needs serverSideEncryption: aws:kms"
                               properties:
                                 url:
                                   type: string
@@ -599,6 +604,18 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
                                       message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                                serverSideEncryption:
+                                  description: "Encryption that each upload asks the server for. Left out: the bucket's default."
+                                  type: string
+                                  enum:
+                                    - AES256
+                                    - aws:kms
+                                    - aws:kms:dsse
+                                kmsKeyId:
+                                  type: string
+                                  description: ID, ARN or alias of the key for `aws:kms`.
+                                  minLength: 1
+                                  maxLength: 2048
                               required:
                                 - url
                             persistentVolumeClaim:
@@ -643,6 +660,14 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                               format: int64
+                            asOf:
+                              type: string
+                              description: Read a versioned bucket as it was before this time, without later deletes and overwrites. `kv backup versions` shows when those began.
+                              minLength: 1
+                              maxLength: 64
+                              x-kubernetes-validations:
+                                - rule: self.matches('^[0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})$')
+                                  message: must be a time with an offset, such as 2026-05-04T13:59:00Z
                             ifEmpty:
                               description: "`StartBlank` has no effect if `spec.backup` names another archive."
                               default: Fail
@@ -686,6 +711,9 @@ spec:
                     s3:
                       type: object
                       description: An archive in an S3 bucket.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.kmsKeyId) || (has(self.serverSideEncryption) && self.serverSideEncryption != 'AES256')"
+                          message: "kmsKeyId needs serverSideEncryption: aws:kms"
                       properties:
                         url:
                           type: string
@@ -727,6 +755,18 @@ spec:
                           x-kubernetes-validations:
                             - rule: "!format.dns1123Subdomain().validate(self).hasValue()"
                               message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
+                        serverSideEncryption:
+                          description: "Encryption that each upload asks the server for. Left out: the bucket's default."
+                          type: string
+                          enum:
+                            - AES256
+                            - aws:kms
+                            - aws:kms:dsse
+                        kmsKeyId:
+                          type: string
+                          description: ID, ARN or alias of the key for `aws:kms`.
+                          minLength: 1
+                          maxLength: 2048
                       required:
                         - url
                     persistentVolumeClaim:
@@ -847,11 +887,11 @@ spec:
                       x-kubernetes-list-type: set
                       items:
                         type: string
-                        description: An age X25519 recipient.
+                        description: "An age recipient: X25519, or post-quantum."
                         minLength: 1
-                        maxLength: 62
+                        maxLength: 1959
                         x-kubernetes-validations:
-                          - rule: self.matches('^age1[02-9ac-hj-np-z]{58}$')
+                          - rule: self.matches('^age1([02-9ac-hj-np-z]{58}|pq1[02-9ac-hj-np-z]{976}[02-9ac-hj-np-z]{976})$')
                             message: must be a public key that begins with age1, as `kv backup keygen` prints it
                 storage:
                   type: object

@@ -40,6 +40,7 @@ const groups: readonly Group[] = [
       "operations/backup.md",
       "operations/archive.md",
       "operations/archive-kubernetes.md",
+      "operations/archive-buckets.md",
       "operations/recovery.md",
       "operations/encryption-keys.md",
       "operations/conditions.md",

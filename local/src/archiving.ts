@@ -35,7 +35,7 @@ export async function checkArchive(parts: RecoveryParts): Promise<void> {
   }
   const url = archiveUrlOf(parts);
   if (url === null || url === parts.directory.record.archive?.url) return;
-  await runBackupTool(parts, ["check", url]).catch((cause: unknown) => {
+  await runBackupTool(parts, ["check", url, "--allow-full"]).catch((cause: unknown) => {
     throw new LaunchError(`ARCHIVE can't be used: ${messageOf(cause)}`, { cause });
   });
 }

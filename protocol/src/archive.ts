@@ -224,6 +224,27 @@ export interface ArchivedChanges {
   readonly gaps: readonly { readonly from: RestorePoint | null; readonly to: RestorePoint }[];
 }
 
+/** Output of `check`: how long each call took. */
+export interface StoreCheck {
+  readonly putMs: number;
+  readonly getMs: number;
+  readonly listMs: number;
+  /** null if deletes are denied. */
+  readonly deleteMs: number | null;
+}
+
+/** One item of the output of `versions`: changes to a bucket that closely followed each other. */
+export interface BucketChange {
+  /** Only markers and timelines are reported as added. */
+  readonly type: "added" | "overwritten" | "deleted";
+  /** The times of the first and the last one, by the server's clock. */
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly objects: number;
+  /** Such as "log", "full" or "markers/damaged". */
+  readonly kinds: readonly string[];
+}
+
 /** A line that the backup tool writes to standard error with `--progress`. */
 export interface BackupProgress {
   /** Such as "importing the full backup". Each stage counts from 0. */

@@ -92,7 +92,7 @@ const homes: Readonly<Record<string, RegExp>> = {
   jsonwebtoken: /^(node\/src\/auth|client\/src)\//,
   "prom-client": /^(node\/src\/metrics|operator\/src\/controller)\//,
   "@aws-sdk/client-s3": /^node\/src\/backup\/stores\/s3-/,
-  "age-encryption": /^node\/src\/backup\//,
+  "age-encryption": /^(node|cli)\/src\/backup\//,
   croner: /^node\/src\/backup\//,
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };

@@ -5,12 +5,14 @@ import { formatBytes } from "@kvcluster/client/health";
 import {
   type ArchivedChange,
   type ArchivedChanges,
+  type BucketChange,
   describePoint,
   describeTimeline,
   type NodeIdentity,
   type RestorePlan,
   type RestorePoint,
   type RestoreTarget,
+  type StoreCheck,
   TIMELINE_ACTIVE_MS,
   type TimelineSummary,
 } from "@kvcluster/protocol";
@@ -33,9 +35,15 @@ import { runTool } from "./tool.ts";
 
 type Words = readonly string[];
 
-export async function keygen(session: Session, [file = ""]: Words): Promise<void> {
+export async function keygen(
+  session: Session,
+  [file = ""]: Words,
+  flags: { readonly postQuantum?: boolean },
+): Promise<void> {
   assertNamed("the file", file);
-  const result = await runTool<{ recipient: string }>(session, ["keygen", resolve(file)]);
+  const result = await runTool<{ recipient: string }>(session, ["keygen", resolve(file)], {
+    "post-quantum": flags.postQuantum,
+  });
   await session.print(result, result.recipient);
   if (session.format !== null) return;
   await session.note(
@@ -45,11 +53,36 @@ export async function keygen(session: Session, [file = ""]: Words): Promise<void
 
 export async function check(session: Session, words: Words): Promise<void> {
   const calls = ["put", "get", "list", "delete"] as const;
-  type Times = Record<`${(typeof calls)[number]}Ms`, number>;
-  const times = await runTool<Times>(session, ["check", archiveUrl(session, words)]);
+  const times = await runTool<StoreCheck>(session, ["check", archiveUrl(session, words)]);
   if (session.wantsDocuments) return await session.printDocument(times);
-  const rows = calls.map((call) => [call, "ok", formatDuration(times[`${call}Ms`])]);
+  const rows = calls.map((call) => {
+    const timeMs = times[`${call}Ms`];
+    return timeMs === null ? [call, "denied", "-"] : [call, "ok", formatDuration(timeMs)];
+  });
   await session.printTable([["CALL", "RESULT", "TIME"], ...rows]);
+}
+
+export async function versions(
+  session: Session,
+  words: Words,
+  flags: { readonly limit: string },
+): Promise<void> {
+  const limit = parseCount(flags.limit, "--limit");
+  const call = ["versions", archiveUrl(session, words)];
+  const all = (await runTool<{ changes: BucketChange[] }>(session, call)).changes;
+  const omitted = Math.max(0, all.length - limit);
+  const shown = all.slice(omitted);
+  if (session.wantsDocuments) return await session.printDocument({ changes: shown, omitted });
+  if (all.length === 0) return await session.note("the bucket has no versions under this prefix");
+  const rows = shown.map(({ fromMs, type, objects, kinds }) => [
+    new Date(fromMs).toISOString(),
+    type,
+    String(objects),
+    show(Buffer.from(kinds.join(", "))),
+  ]);
+  await session.printTable([["BEGAN", "CHANGE", "OBJECTS", "KINDS"], ...rows]);
+  if (omitted > 0) await session.note(`omitted ${countOf(omitted, "earlier row")}: see --limit`);
+  await session.note("To read the archive as it was before a row, add asOf=BEGAN to its URL.");
 }
 
 export async function list(session: Session, words: Words): Promise<void> {

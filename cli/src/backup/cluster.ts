@@ -178,7 +178,26 @@ function lastFullBytes({ fullBackups }: ShardBackupStatus): number {
   return fullBackups.at(-1)?.bytes ?? 0;
 }
 
+/** Waits until every shard's leader encrypts new objects with a key. */
+export async function awaitKey(session: Session, keyId: string): Promise<void> {
+  await startAndWait(session, {
+    start: (admin) => admin.backupStatus(),
+    progressOf: ({ shards }) => {
+      if (!shards.every(({ isEnabled }) => isEnabled)) throw new Error(DISABLED);
+      const isUsed = shards.every(({ keysNeeded }) => keysNeeded.includes(keyId));
+      return isUsed ? null : waitingFor(`all nodes to load ${keyId}`);
+    },
+    otherwise: "kv encryption status shows which node lacks the key",
+  });
+}
+
 export async function now(session: Session): Promise<void> {
+  const result = await takeFullBackup(session);
+  const size = formatBytes(sum(result.shards.map(lastFullBytes)));
+  await session.print(result, `the full backup is complete: ${size}`);
+}
+
+export async function takeFullBackup(session: Session): Promise<BackupStatus> {
   /** The times of each shard's full backups before the request, by cluster ID. */
   const before = new Map<string, readonly number[]>();
   const hasNew = ({ clusterId, fullBackups }: ShardBackupStatus): boolean =>
@@ -194,9 +213,7 @@ export async function now(session: Session): Promise<void> {
     if (!uploaded.shards.every(hasNew)) continue;
     const unproved = "The full backup was uploaded, but it may not be restorable";
     const result = await confirmArchived(session, revisionOf(uploaded), unproved);
-    if (!result.shards.every(hasNew)) continue;
-    const size = formatBytes(sum(result.shards.map(lastFullBytes)));
-    return await session.print(result, `the full backup is complete: ${size}`);
+    if (result.shards.every(hasNew)) return result;
   }
   throw new Error(
     "the full backup didn't finish: the leader kept changing, or the archive lost it",

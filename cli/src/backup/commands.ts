@@ -65,6 +65,11 @@ export function addBackupCommands(program: Command, streams: CliStreams): void {
     .command("check [url]")
     .description("try to put, get, list and delete an object")
     .action(run(streams, archive, "check"));
+  group
+    .command("versions [url]")
+    .description("show when objects of a versioned bucket were deleted or overwritten")
+    .option("--limit <n>", "show the last n rows", "50")
+    .action(run(streams, archive, "versions"));
   addReaders(group, streams);
   group
     .command("prune [url]")
@@ -77,7 +82,18 @@ export function addBackupCommands(program: Command, streams: CliStreams): void {
   group
     .command("keygen <file>")
     .description("create a recovery key, and print its public key")
+    .option("--post-quantum", "create a hybrid key, as age-keygen -pq does")
     .action(run(streams, archive, "keygen"));
+  group
+    .command("replace-key <key>")
+    .description(
+      "replace a leaked recovery key and the encryption key; <key> is the new public key, or " +
+        "the file of its private key, which is created if it's missing",
+    )
+    .summary("replace a leaked recovery key")
+    .option("--leaked <key>", "the public key or the file to replace")
+    .option("--key-ring <file>", "the key ring of nodes that you run yourself; needs --leaked")
+    .action(run(streams, () => import("./replace-key.ts"), "replaceKey"));
   program
     .command("demote")
     .description("make the store read-only, and wait until a standby can take over without loss")

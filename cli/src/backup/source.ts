@@ -19,7 +19,7 @@ export interface SourceFlags {
 /** A part of `cluster.json`, which `make run` writes (local/src/cluster-directory.ts). */
 export interface LocalRecord {
   readonly clusterId?: string | null;
-  readonly archive?: { readonly url: string } | null;
+  readonly archive?: { readonly url: string; readonly recipient: string } | null;
   readonly timeline?: string | null;
   readonly recoveryKeyFile?: string | null;
   readonly standby?: { readonly url: string; readonly timeline: string } | null;

@@ -51,6 +51,11 @@ export class Kubectl {
     return JSON.parse(await this.#run(args, JSON.stringify(object)));
   }
 
+  /** Fails if the object has changed since it was read. */
+  async replace(object: object): Promise<void> {
+    await this.#run(["replace", "--filename=-"], JSON.stringify(object));
+  }
+
   async #run(args: readonly string[], input: string | null): Promise<string> {
     const all = [...this.#args, `--request-timeout=${REQUEST_SECONDS_MAX}s`, ...args];
     const { env } = this.#streams;

@@ -20,6 +20,7 @@ import { addConsoleCommand } from "./console.ts";
 import { PodForwards } from "./port-forward.ts";
 import { addSwitchCommands } from "./promote.ts";
 import { addRecoverCommand } from "./recover.ts";
+import { addReplaceKeyCommand } from "./replace-key.ts";
 import { addRestartCommand } from "./restart.ts";
 import { addSupportBundleCommand } from "./support-bundle.ts";
 
@@ -45,6 +46,7 @@ const ownCommands: ReadonlySet<string> = new Set([
   "restart",
   "recover",
   "promote",
+  "replace-recovery-key",
   "console",
   "support-bundle",
 ]);
@@ -82,6 +84,7 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
   addRestartCommand(program, parts);
   addRecoverCommand(program, parts);
   addSwitchCommands(program, parts);
+  addReplaceKeyCommand(program, parts);
   addConsoleCommand(program, parts);
   addSupportBundleCommand(program, parts);
   groupCommands(program);

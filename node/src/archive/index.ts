@@ -5,6 +5,7 @@
 
 export { type Catalog, idsMarked, walk } from "./catalog.ts";
 export { type Branch, decide, type History, isReplaced } from "./history.ts";
+export { incompleteListing, withCheckedListings } from "./checked-listings.ts";
 export {
   directoryOf,
   type FullBackup,
@@ -21,6 +22,7 @@ export { type Chain, chainsOf, compareTo, includes, notRestorable } from "./peri
 export {
   type Archive,
   ArchiveError,
+  isFull,
   type Listing,
   type ObjectCipher,
   type ObjectStore,

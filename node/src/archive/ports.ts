@@ -11,6 +11,16 @@ export class ArchiveError extends Error {
   }
 }
 
+/** Whether a put has failed for lack of space. Each server has its own words for that. */
+export function isFull({ code, message }: { code: string; message: string }): boolean {
+  // A message begins with the bucket's name or the directory's path.
+  const reason = message.slice(message.indexOf(": ") + 1);
+  return (
+    /^(ENOSPC|EDQUOT|HTTP_507)$|Quota|StorageFull|InsufficientStorage/.test(code) ||
+    /\bquota\b|cap exceeded|no space left|HTTP 507/i.test(reason)
+  );
+}
+
 /** The contents of one directory, in any order. Names are relative to it, and have no slash. */
 export interface Listing {
   readonly objects: readonly { readonly name: string; readonly bytes: number }[];

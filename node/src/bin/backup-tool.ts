@@ -2,7 +2,7 @@
  * Runs the commands of `kv backup` that work on an archive, and need no running cluster:
  *
  *   keygen|recipient FILE
- *   check|list|plan|test|changes|dump|export|prune URL [flags]
+ *   check|list|versions|plan|test|changes|dump|export|prune URL [flags]
  *   restore URL [flags] [settings of the node, as main.ts takes them]
  *
  * It prints one JSON document (`dump`: JSON lines), or `CODE: message` on standard error.
@@ -21,9 +21,9 @@ import {
 import { summarize, Timelines } from "../archive/index.ts";
 import { ArchiveKeys, type KeySources } from "../backup/archive/archive-keys.ts";
 import { listChanges } from "../backup/archive/changes.ts";
+import { checkStore, checkUnlessFull } from "../backup/archive/check.ts";
 import { dumpPrefix, exportFile } from "../backup/archive/extract.ts";
 import {
-  checkStore,
   generateRecoveryKey,
   pruneTimeline,
   readRecipient,
@@ -37,7 +37,8 @@ import { withRetries } from "../backup/archive/retrying-store.ts";
 import { writeStatus } from "../backup/archive/standby.ts";
 import { awaitKeyService, KEY_SERVICE_WAIT_MS } from "../backup/key-service.ts";
 import { readFirstMembers } from "../backup/shard-flags.ts";
-import { openStore } from "../backup/stores/open-store.ts";
+import { assertNeverUsed, listBucketChanges, openStore } from "../backup/stores/open-store.ts";
+import { assertPresent } from "../backup/stores/store-url.ts";
 import { ConfigError, loadConfig } from "../config/index.ts";
 import {
   type KeyRing,
@@ -73,6 +74,10 @@ const options = {
   scratch: text,
   progress: flag,
   "result-file": text,
+  // check
+  "allow-full": flag,
+  // keygen
+  "post-quantum": flag,
   // plan
   "allow-empty": flag,
   owner: text,
@@ -167,6 +172,7 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
   const given = flags["recovery-key"];
   if (given !== undefined && !existsSync(given))
     throw new UsageError("--recovery-key must name a file that exists");
+  if (flags.follow || flags.promote !== undefined) assertPresent(url);
   const warn = (message: string) => process.stderr.write(`warning: ${message}\n`);
   const notReady = (): void => writeStatus(flags["status-file"], null);
   notReady();
@@ -236,8 +242,11 @@ async function restore(url: string, flags: Flags, argv: readonly string[]): Prom
  * `--allow-empty` is for a store that starts without data, and restores only if there is something
  * to restore. `--owner NAMESPACE/NAME` is that store. `--standby` identifies a promoted standby.
  */
-async function plan(reader: Reader, { promote, ...flags }: Flags): Promise<object> {
-  if (flags["allow-empty"] && (await isEmpty(reader))) return { isEmpty: true };
+async function plan(reader: Reader, { promote, ...flags }: Flags, url: string): Promise<object> {
+  if (await isEmpty(reader)) {
+    await assertNeverUsed(url);
+    if (flags["allow-empty"]) return { isEmpty: true };
+  }
   if (promote === undefined) {
     const [namespace = "", name = ""] = flags.owner?.split("/") ?? [];
     const isImplicit = flags["allow-empty"] && !reader.timeline && reader.target.type === "latest";
@@ -276,8 +285,8 @@ function changes(reader: Reader, flags: Flags): Promise<object> {
   });
 }
 
-const commands = new Map<string, (reader: Reader, flags: Flags) => Promise<unknown>>([
-  ["check", ({ store }) => checkStore(store)],
+const commands = new Map<string, (reader: Reader, flags: Flags, url: string) => Promise<unknown>>([
+  ["check", (reader, flags) => (flags["allow-full"] ? checkUnlessFull : checkStore)(reader)],
   ["list", list],
   ["plan", plan],
   ["test", testRestore],
@@ -305,7 +314,8 @@ async function run(
     throw new UsageError("--to can't be combined with prune or --promote");
   if (name === "restore") return restore(subject, flags, settings);
   if (settings.length > 0) throw new UsageError(`unknown argument ${settings[0]}`);
-  if (name === "keygen") return generateRecoveryKey(subject);
+  if (name === "keygen") return generateRecoveryKey(subject, flags["post-quantum"] === true);
+  if (name === "versions") return listBucketChanges(subject).then((changes) => ({ changes }));
   if (name === "recipient") return readRecipient(subject);
   const command = commands.get(name);
   if (command === undefined) throw new UsageError(`unknown command ${name}`);
@@ -315,7 +325,7 @@ async function run(
   const reader = openReader(subject, flags, { unwrapRing, loadRing });
   // A list of changes needn't reach its target: it says where the archive ends.
   const waiting = name === "changes" ? { ...flags, "no-wait": true } : flags;
-  return await command(await reach(reader, waiting), flags);
+  return await command(await reach(reader, waiting), flags, subject);
 }
 
 // An exit removes the scratch space. And as PID 1, the process would ignore these signals.

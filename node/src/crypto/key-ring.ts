@@ -21,6 +21,7 @@ export const KEYS_MAX = 256;
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const ID_RULE = "1 to 64 letters, digits, dots, dashes or underscores";
 const BASE64 = /^[A-Za-z0-9+/]{43}=$/;
+const RECIPIENT = /^age1[0-9a-z]+$/;
 const FINGERPRINT_BYTES = 16;
 
 export interface KeyRing {
@@ -29,6 +30,8 @@ export interface KeyRing {
   /** Id of the key that seals. */
   readonly active: string;
   readonly keys: ReadonlyMap<string, KeyObject>;
+  /** Leaked public recovery keys, for which no key is archived, and those that replace them. */
+  readonly replacedRecoveryKeys?: ReadonlyMap<string, string>;
 }
 
 export interface LoadedKeyRing {
@@ -76,7 +79,17 @@ export function parseKeyRing(
   if (!keys.has(active)) {
     throw invalid(`"active" is ${JSON.stringify(active)}, which is not under "keys"`);
   }
-  return { id, active, keys };
+  const replaced = fields.get("replacedRecoveryKeys");
+  if (replaced === undefined) return { id, active, keys };
+  return { id, active, keys, replacedRecoveryKeys: readReplacements(replaced, invalid) };
+}
+
+function readReplacements(value: unknown, invalid: Invalid): ReadonlyMap<string, string> {
+  const isValid = (keys: readonly unknown[]): boolean =>
+    keys.every((key) => typeof key === "string" && RECIPIENT.test(key));
+  if (value instanceof Map && [...value].every((pair) => isValid(pair) && !value.has(pair[1])))
+    return value;
+  throw invalid('"replacedRecoveryKeys" must map leaked public keys to ones that aren\'t leaked');
 }
 
 /** The ids among `used` that the ring lacks, sorted. */
@@ -133,7 +146,7 @@ function readFields(text: string, invalid: Invalid): Map<string, unknown> {
   if (!(content instanceof Map)) throw invalid("it must be a mapping");
   const fields = new Map<string, unknown>();
   for (const [name, value] of content) {
-    if (!["version", "id", "active", "keys"].includes(name)) {
+    if (!["version", "id", "active", "keys", "replacedRecoveryKeys"].includes(name)) {
       throw invalid(`unknown field ${JSON.stringify(name)}`);
     }
     fields.set(name, value);

@@ -11,6 +11,7 @@ export interface KeyRingDocument {
   readonly id: string;
   readonly active: string;
   readonly keys: Readonly<Record<string, string>>;
+  readonly replacedRecoveryKeys?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -21,14 +22,21 @@ export async function wrapKeyRing(path: string, service: KeyService): Promise<Ke
   const { text } = readPrivateFile(path);
   const wrapped = new WrappedKeys(service);
   const { id, active } = await wrapped.whenOpened(() => parseKeyRing(text, path, wrapped));
-  const given: { readonly keys: Record<string, string> } = parse(text, { schema: "failsafe" });
+  const given: Omit<KeyRingDocument, "version"> = parse(text, { schema: "failsafe" });
   const keys: Record<string, string> = {};
   for (const [keyId, key] of Object.entries(given.keys)) {
     keys[keyId] = key.startsWith(WRAPPED)
       ? key
       : await wrapKey(service, { ringId: id, keyId }, Buffer.from(key, "base64"));
   }
-  const ring = { version: 1, id, active, keys } as const;
+  const { replacedRecoveryKeys } = given;
+  const ring = {
+    version: 1,
+    id,
+    active,
+    keys,
+    ...(replacedRecoveryKeys && { replacedRecoveryKeys }),
+  } as const;
   // As the nodes will read it.
   await wrapped.whenOpened(() => parseKeyRing(JSON.stringify(ring), path, wrapped));
   return ring;

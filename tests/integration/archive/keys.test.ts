@@ -5,6 +5,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { generateRecoveryKey } from "../../../node/src/backup/archive/maintenance.ts";
 import { TestKms } from "../../../node/testing/crypto/kms-plugin.ts";
 import { readRing, writeSecretly } from "../harness/key-ring.test-kit.ts";
+import { kv } from "../local/launched.test-kit.ts";
 import { contentsOf, flipBit, loseAll, scenario } from "./archive.test-kit.ts";
 
 scenario(
@@ -110,4 +111,33 @@ scenario("a key service alone recovers the keys, also if it starts late", async 
   await kms.start();
   await archive.restore(site, "--plan", (await planning).stdout);
   assert.deepEqual(await contentsOf(site.client), { first: "", second: "" });
+});
+
+scenario("a leaked key reads nothing new after a post-quantum key replaces it", async (archive) => {
+  const site = await archive.start();
+  const revision = await site.save("before");
+  await site.save("before", "changed");
+  const [leaked, next] = [archive.recoveryKey, `${archive.recoveryKey}.next`];
+  await generateRecoveryKey(next, true);
+  const env = { KV_ENDPOINTS: site.node.clientAddress, KV_TOKEN: await site.cluster.adminToken() };
+  const words = [
+    "backup",
+    "replace-key",
+    next,
+    "--leaked",
+    leaked,
+    "--key-ring",
+    site.node.keyRing,
+  ];
+  const { code, stderr } = await kv(words, { env });
+  assert.equal(code, 0, String(stderr));
+  // The node's settings still name the leaked key.
+  await site.restart();
+  await site.save("after");
+  await site.fullBackup();
+  await assert.rejects(archive.dump(), /ARCHIVE_KEY_MISSING/);
+  assert.deepEqual(await archive.dump(revision), { before: "" });
+  archive.keyFlags = ["--recovery-key", next];
+  assert.deepEqual(await archive.dump(), { before: "changed", after: "" });
+  assert.deepEqual(await archive.dump(revision), { before: "" });
 });

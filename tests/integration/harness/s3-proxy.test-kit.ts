@@ -19,6 +19,7 @@ export type S3Fault =
   | "down"
   | "silent"
   | "5xx"
+  | "denied"
   | "denied-deletes"
   | "wrong-region"
   | "lost-response"
@@ -57,7 +58,9 @@ export class S3Proxy {
 
   async #handle(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = "", url: path = "" } = incoming;
-    const call = path.includes("list-type=") ? "list" : (method.toLowerCase() as S3Call);
+    const call = /[?&](list-type|versions|versioning)=/.test(path)
+      ? "list"
+      : (method.toLowerCase() as S3Call);
     this.requests[call] += 1;
     const fault = typeof this.fault === "function" ? this.fault(call, path) : this.fault;
     if (fault === "down") throw new Error(fault);
@@ -70,7 +73,7 @@ export class S3Proxy {
         301,
         "PermanentRedirect",
       );
-    if (fault === "denied-deletes" && call === "delete")
+    if (fault === "denied" || (fault === "denied-deletes" && call === "delete"))
       return refuse(response, 403, "AccessDenied");
     if (fault === "corrupt-upload") flipBit(upload);
     // Some servers ignore conditions, so nothing may rely on them.

@@ -8,6 +8,7 @@ import { openStore } from "../../../node/src/backup/stores/open-store.ts";
 import { fromCondaForge } from "../ecosystem/install.test-kit.ts";
 import { type S3Program, startS3Server } from "../harness/s3-server.test-kit.ts";
 import { testServer } from "./server-contract.test-kit.ts";
+import { testVersions } from "./versions.test-kit.ts";
 
 const minio: S3Program = ({ directory, port, credentials }) => ({
   command: [
@@ -60,3 +61,4 @@ for (const [title, server] of Object.entries(servers)) {
     });
   });
 }
+testVersions("MinIO", servers.MinIO);

@@ -1,7 +1,7 @@
 /** The S3 store against scripted servers: wrong endpoints, limits, slow links and STS. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -31,7 +31,8 @@ const server = createServer((request, response) => {
 });
 await once(server.listen(port, "127.0.0.1"), "listening");
 after(() => server.close().closeAllConnections());
-for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) delete process.env[name];
+for (const name of Object.keys(process.env))
+  if (/^AWS_|_proxy$/i.test(name)) delete process.env[name];
 Object.assign(process.env, {
   HOME: directory,
   AWS_ROLE_ARN: "arn:aws:iam::123456789012:role/backups",
@@ -121,4 +122,73 @@ test("without credentials a call fails, and EKS Pod Identity can provide them", 
   handle = ({ url, headers }, response) =>
     response.end(url === "/pod" ? keys : headers.authorization);
   assert.match(String(await openStore(url).get("a")), /Credential=pod\//);
+});
+
+test("a rewritten credentials file applies to the next call", async () => {
+  const file = join(directory, "credentials");
+  process.env["AWS_SHARED_CREDENTIALS_FILE"] = file;
+  handle = ({ headers }, response) => response.end(headers.authorization);
+  const store = openStore(url);
+  for (const id of ["first", "second"]) {
+    writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = a\n`);
+    assert.match(String(await store.get("a")), new RegExp(`Credential=${id}/`));
+  }
+});
+
+test("a credential helper is asked again once the server rejects its keys", async () => {
+  const output = join(directory, "helper.json");
+  const issue = (AccessKeyId: string): void =>
+    writeFileSync(output, JSON.stringify({ Version: 1, AccessKeyId, SecretAccessKey: "a" }));
+  writeFileSync(join(directory, "credentials"), `[default]\ncredential_process = cat ${output}\n`);
+  const store = openStore(url);
+  issue("first");
+  respond(400, () => "<Error><Code>ExpiredToken</Code></Error>");
+  await assert.rejects(store.get("a"), { code: "ExpiredToken" });
+  issue("second");
+  handle = ({ headers }, response) => response.end(headers.authorization);
+  assert.match(String(await store.get("a")), /Credential=second\//);
+});
+
+test("an upload asks for server-side encryption, and a denied call is named", async () => {
+  const seen: unknown[] = [];
+  handle = ({ headers }, response) => {
+    const name = "x-amz-server-side-encryption";
+    seen.push([headers[name], headers[`${name}-aws-kms-key-id`]]);
+    response.writeHead(403).end("<Error><Code>AccessDenied</Code></Error>");
+  };
+  for (const query of ["AES256", "aws:kms&kmsKeyId=alias/backups"]) {
+    const store = openStore(`${url}&serverSideEncryption=${query}`);
+    await assert.rejects(store.put("a", Buffer.of(1)), /the put \(s3:PutObject\) is denied/);
+  }
+  await assert.rejects(openStore(url).delete("a"), /the delete \(s3:DeleteObject\) is denied/);
+  assert.deepEqual(seen.slice(0, 2), [
+    ["AES256", undefined],
+    ["aws:kms", "alias/backups"],
+  ]);
+});
+
+test("S3 and STS follow the proxy variables, and errors omit the proxy's password", async () => {
+  delete process.env["AWS_SHARED_CREDENTIALS_FILE"];
+  const proxy = `user:hush@127.0.0.1:${port}`;
+  Object.assign(process.env, {
+    AWS_ROLE_ARN: "arn:aws:iam::123456789012:role/backups",
+    AWS_ENDPOINT_URL_STS: "http://sts.invalid",
+    HTTP_PROXY: proxy,
+    https_proxy: `http://${proxy}`,
+    NO_PROXY: "example.invalid, localhost",
+  });
+  handle = ({ url: target, headers }, response) =>
+    response.end(`${target} ${headers.authorization}`);
+  const at = (endpoint: string) => openStore(`s3://bucket?region=a&endpoint=${endpoint}`).get("a");
+  assert.match(String(await at("http://s3.invalid")), /^http:\/\/s3.invalid\/bucket\/a.*=role\//);
+  assert.match(String(await openStore(url).get("a")), /^\/bucket\/a/);
+  const tunnels = new Set<unknown>();
+  server.on("connect", (request, socket) => {
+    tunnels.add(request.url);
+    socket.end("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n");
+  });
+  await assert.rejects(at("https://s3.invalid"), { message: /^(?!.*hush).*407/ });
+  process.env["AWS_ENDPOINT_URL_STS"] = "https://sts.invalid";
+  await assert.rejects(at("https://s3.invalid"), { message: /^(?!.*hush).*407/ });
+  assert.deepEqual([...tunnels], ["s3.invalid:443", "sts.invalid:443"]);
 });

@@ -9,6 +9,7 @@ import { openStore } from "../../../node/src/backup/stores/open-store.ts";
 import { bundleFiles, forNode } from "../../../scripts/bundle.ts";
 import { startS3Server } from "../harness/s3-server.test-kit.ts";
 import { testServer } from "./server-contract.test-kit.ts";
+import { testVersions } from "./versions.test-kit.ts";
 
 const BYTES = Buffer.from("some bytes");
 const server = await startS3Server({ tls: true });
@@ -69,4 +70,13 @@ test("the bundle loads the SDK on demand, reads AWS_* and leaves nothing running
   const env = { ...server.credentials, AWS_ENDPOINT_URL: server.endpoint };
   const output = await promisify(execFile)(process.execPath, ["-e", script], { cwd, env });
   assert.deepEqual({ ...output }, { stdout: `${BYTES} []\n`, stderr: "" });
+});
+
+testVersions("SeaweedFS", server);
+
+test("without the right to list versions, a listing that ends early is an error", async () => {
+  proxy.fault = (_, url) => (url.includes("versions=") ? "denied" : null);
+  const limited = openStore(server.url("markers"));
+  await limited.put("full/99", BYTES);
+  await assert.rejects(limited.list("full"), { code: "ARCHIVE_LISTING_INCOMPLETE" });
 });

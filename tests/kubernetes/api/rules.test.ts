@@ -434,6 +434,7 @@ test("an archive's location, schedules and target are checked", async () => {
   const inBucket = (at: Path): Case[] => [
     [[...at, "s3", "url"], "s3://a/../b?c", "must be a bucket and a prefix"],
     [[...at, "s3", "endpoint"], "https://user@a", "must be an http or https address"],
+    [[...at, "s3", "serverSideEncryption"], "AES256", "kmsKeyId needs", [...at, "s3"]],
     ...nameCases([...at, "s3", "credentialsSecret"]),
     ...nameCases([...at, "s3", "caConfigMap"]),
     [[...at, "persistentVolumeClaim"], claim, "give ", at],
@@ -451,6 +452,7 @@ test("an archive's location, schedules and target are checked", async () => {
     [["backup", "retention", "period"], "14d", "must be a number of hours"],
     [["backup", "recoveryKeys", 0], "AGE-SECRET-KEY-1", "must be a public key"],
     [[...archive, "toTime"], "2026-05-04T13:59:00", "must be a time with an offset"],
+    [[...archive, "asOf"], "yesterday", "must be a time with an offset"],
     [[...archive, "follow"], true, "give at most one of toTime", archive],
     [[...archive, "promote"], "Forced", "promote needs follow", archive],
     ...nameCases([...archive, "recoveryKeySecret"]),
@@ -458,6 +460,7 @@ test("an archive's location, schedules and target are checked", async () => {
   for (const [base, broken] of [
     [archiveSpecs.bucket, [...inBucket(["backup"]), ...inBucket(archive), ...others]],
     [archiveSpecs.claim, [...onClaim(["backup"]), ...onClaim(archive)]],
+    [archiveSpecs.standby, [[[...archive, "asOf"], "2026-05-04T13:59:00Z", "asOf needs", archive]]],
   ] as const) {
     for (const [path, value, says, where = path] of broken) {
       const response = await server().tryCreate(put(base, path, value));

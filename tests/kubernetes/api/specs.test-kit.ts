@@ -213,6 +213,7 @@ export const webRestoreSpec: Json = put(
 const s3 = {
   ...{ url: "s3://backups/shop/store", endpoint: "https://s3.example:9000", region: "eu" },
   ...{ pathStyle: true, credentialsSecret: "bucket", caConfigMap: "bucket-ca" },
+  ...{ serverSideEncryption: "aws:kms", kmsKeyId: "alias/backups" },
 };
 const persistentVolumeClaim = { claimName: "archives", path: "shop/store" };
 
@@ -222,7 +223,10 @@ export const backupSpec: JsonObject = {
   full: { schedule: "*/30 1-5 * JAN mon-fri", timeZone: "Europe/Berlin" },
   retention: { period: "48h", fullBackupsMin: 2 },
   test: { enabled: true, schedule: "0 5 1,15 * *", timeZone: "UTC" },
-  recoveryKeys: ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"],
+  recoveryKeys: [
+    "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p",
+    `age1pq1${"q".repeat(1952)}`,
+  ],
 };
 
 function restoring(archive: JsonObject, backup: JsonObject = { s3 }): JsonObject {
@@ -230,10 +234,13 @@ function restoring(archive: JsonObject, backup: JsonObject = { s3 }): JsonObject
 }
 
 /** Most fields of a restore from an archive exclude each other. */
-export const archiveSpecs: Readonly<Record<"age" | "bucket" | "claim" | "standby", JsonObject>> = {
+export const archiveSpecs: Readonly<
+  Record<"age" | "bucket" | "claim" | "past" | "standby", JsonObject>
+> = {
   age: restoring({ s3, toTime: "1h30m" }),
   bucket: restoring({ s3, timeline: "5f0c", toTime: "2026-05-04T13:59:00.5+02:00" }, backupSpec),
   claim: restoring({ persistentVolumeClaim, toRevision: 7 }, { persistentVolumeClaim }),
+  past: restoring({ asOf: "2026-05-04T13:59:00Z" }),
   standby: restoring({ follow: true, promote: "Planned", ifEmpty: "Fail", recoveryKeySecret: "a" }),
 };
 

@@ -13,6 +13,7 @@ import type { Stage } from "../harness/stage.test-kit.ts";
 import { API, describeStatus } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import { Application } from "./application.test-kit.ts";
+import { archiveToVersionedBucket, deleteArchive } from "./bucket-steps.test-kit.ts";
 import type { Terminal } from "./terminal.test-kit.ts";
 import type { Workspace } from "./workspace.test-kit.ts";
 
@@ -284,6 +285,8 @@ export const steps: Readonly<Record<string, Step>> = {
   "stop-local-cluster": stopLocalCluster,
   "lose-local-quorum": loseLocalQuorum,
   "configure-blank-node": configureBlankNode,
+  "archive-to-versioned-bucket": archiveToVersionedBucket,
+  "delete-archive": deleteArchive,
   "start-nodes": startNodes,
   "start-etcd-and-target": startEtcdAndTarget,
 };

@@ -37,6 +37,8 @@ export class Workspace {
   readonly placeholders: Map<string | RegExp, string>;
   /** The variables that choose the ports of `make run`. */
   readonly ports: Environment;
+  /** Called when it closes, after its terminals have ended. */
+  readonly cleanups: (() => Promise<void>)[] = [];
   readonly #env: NodeJS.ProcessEnv;
   readonly #terminals: Terminal[] = [];
   readonly #servers: Terminal[] = [];
@@ -108,6 +110,7 @@ export class Workspace {
 
   async close(): Promise<void> {
     await Promise.all(this.#terminals.map((terminal) => terminal.close()));
+    for (const cleanup of this.cleanups) await cleanup();
     rmSync(this.directory, { recursive: true });
   }
 

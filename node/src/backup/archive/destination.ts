@@ -11,6 +11,7 @@ import {
 import type { Config } from "../../config/index.ts";
 import { type Encryption, type KeyRing, KmsPlugin, wrapKey } from "../../crypto/index.ts";
 import { openStore } from "../stores/open-store.ts";
+import { assertPresent } from "../stores/store-url.ts";
 import { fingerprintOf, hasKey, keyMissing, openObject, sealObject } from "./object-cipher.ts";
 
 const DAY_MS = 86_400_000;
@@ -51,11 +52,17 @@ function checked<T>(setting: string, parse: () => T): T {
   }
 }
 
-function parseSettings({ url, recoveryKeys }: Config["backup"]) {
+function encrypterFor(recipients: readonly string[]): Encrypter {
   const encrypter = new Encrypter();
-  for (const recipient of recoveryKeys)
+  for (const recipient of recipients)
     checked("recoveryKeys", () => encrypter.addRecipient(recipient));
-  return { encrypter, store: checked("url", () => openStore(url)) };
+  return encrypter;
+}
+
+function openArchive({ url, recoveryKeys }: Config["backup"]): ObjectStore {
+  encrypterFor(recoveryKeys);
+  checked("url", () => assertPresent(url));
+  return openStore(url);
 }
 
 /** A typo in the schedule must not stop the backups. */
@@ -74,16 +81,14 @@ function readSchedule({
 
 /** A wrong backup setting must not stop the store. It fails each request, and so gets reported. */
 export function openDestination(config: Config, encryption: Encryption): CountedDestination {
-  let parsed: ReturnType<typeof parseSettings> | undefined;
-  const settings = () => {
-    parsed ??= parseSettings(config.backup);
-    return parsed;
-  };
+  let store: ObjectStore | undefined;
   return {
-    ...countRequests(() => settings().store),
+    ...countRequests(() => {
+      store ??= openArchive(config.backup);
+      return store;
+    }),
     ...readSchedule(config.backup),
-    recoverableKeys: () =>
-      recoverableKeys(config, encryption.ring, (text) => settings().encrypter.encrypt(text)),
+    recoverableKeys: () => recoverableKeys(config, encryption.ring),
     cipher: {
       seal: (path, plain) =>
         sealObject({ ring: encryption.ring, keyId: encryption.sealingKeyId }, path, plain),
@@ -125,14 +130,11 @@ function countRequests(inner: () => ObjectStore): Pick<CountedDestination, "stor
 }
 
 /** Each object is a key ring file with one key: an age file, or with the key wrapped by the KMS. */
-function recoverableKeys(
-  { backup, keyService }: Config,
-  ring: KeyRing,
-  encrypt: (text: string) => Promise<Uint8Array>,
-): readonly RecoverableKey[] {
-  const recipients = createHash("sha256")
-    .update(backup.recoveryKeys.toSorted().join())
-    .digest("hex");
+function recoverableKeys({ backup, keyService }: Config, ring: KeyRing): readonly RecoverableKey[] {
+  const recipients = [
+    ...new Set(backup.recoveryKeys.map((one) => ring.replacedRecoveryKeys?.get(one) ?? one)),
+  ];
+  const digest = createHash("sha256").update(recipients.toSorted().join()).digest("hex");
   return [...ring.keys].flatMap(([keyId, key]) => {
     const file = (encoded: string): string =>
       JSON.stringify({ version: 1, id: ring.id, active: keyId, keys: { [keyId]: encoded } });
@@ -144,11 +146,12 @@ function recoverableKeys(
       );
     const name = `${keyId}.${fingerprintOf(ring, keyId)}`;
     const sealed = {
-      name: `${name}.${recipients.slice(0, 16)}.age`,
-      encrypt: () => encrypt(file(key.export().toString("base64"))),
+      name: `${name}.${digest.slice(0, 16)}.age`,
+      encrypt: async () =>
+        await encrypterFor(recipients).encrypt(file(key.export().toString("base64"))),
     };
     return [
-      ...(backup.recoveryKeys.length === 0 ? [] : [sealed]),
+      ...(recipients.length === 0 ? [] : [sealed]),
       ...(keyService.socket === "" ? [] : [{ name: `${name}.kms`, encrypt: wrap }]),
     ];
   });

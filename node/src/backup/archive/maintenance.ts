@@ -1,12 +1,14 @@
 /** The commands of the backup tool that read no backup. */
 
-import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import {
+  generateHybridIdentity,
+  generateX25519Identity,
+  identityToRecipient,
+} from "age-encryption";
 import {
   ArchiveError,
   endMsOf,
-  type ObjectStore,
   TIMELINES,
   Timelines,
   timelineName,
@@ -21,8 +23,11 @@ const ACTIVE_MS = 600_000;
 const CONCURRENT_DELETES = 16;
 
 /** Writes an identity file as `age-keygen` does. It never replaces a file. */
-export async function generateRecoveryKey(file: string): Promise<{ readonly recipient: string }> {
-  const identity = await generateX25519Identity();
+export async function generateRecoveryKey(
+  file: string,
+  isPostQuantum = false,
+): Promise<{ readonly recipient: string }> {
+  const identity = await (isPostQuantum ? generateHybridIdentity() : generateX25519Identity());
   const recipient = await identityToRecipient(identity);
   createPrivateFile(file, `# public key: ${recipient}\n${identity}\n`);
   return { recipient };
@@ -30,32 +35,13 @@ export async function generateRecoveryKey(file: string): Promise<{ readonly reci
 
 /** Returns the public key of a file's first identity. Errors never quote the file. */
 export async function readRecipient(file: string): Promise<{ readonly recipient: string }> {
-  const [, identity = ""] = /^[ \t]*(AGE-SECRET-KEY-1\w+)/m.exec(readFileSync(file, "utf8")) ?? [];
+  const [, identity = ""] =
+    /^[ \t]*(AGE-SECRET-KEY-(?:PQ-)?1\w+)/m.exec(readFileSync(file, "utf8")) ?? [];
   try {
     return { recipient: await identityToRecipient(identity) };
   } catch {
     throw new ArchiveError("RECOVERY_KEY_INVALID", `${file} has no key from \`kv backup keygen\``);
   }
-}
-
-/** Tries and times each call that a cluster makes. @throws ArchiveError */
-export async function checkStore(store: ObjectStore): Promise<object> {
-  const bytes = randomBytes(16);
-  const name = bytes.toString("hex");
-  const path = `checks/${name}`;
-  const timed = async (call: string, isRight: () => Promise<boolean>): Promise<number> => {
-    const startedMs = performance.now();
-    if (await isRight()) return Math.ceil(performance.now() - startedMs);
-    throw new ArchiveError("ARCHIVE_DAMAGED", `the server returned a wrong result for a ${call}`);
-  };
-  return {
-    putMs: await timed("put", () => store.put(path, bytes).then(() => true)),
-    getMs: await timed("get", async () => bytes.equals((await store.get(path)) ?? Buffer.of())),
-    listMs: await timed("list", async () =>
-      (await store.list("checks")).objects.some((one) => one.name === name),
-    ),
-    deleteMs: await timed("delete", () => store.delete(path).then(() => true)),
-  };
 }
 
 /** Deletes a timeline. It can be repeated after an interruption. */

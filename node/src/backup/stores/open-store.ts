@@ -1,31 +1,78 @@
 /** Opens the object store that a URL names. Nothing is loaded or contacted until the first call. */
-import type { ObjectStore } from "../../archive/index.ts";
+import type { BucketChange } from "@kvcluster/protocol";
+import { ArchiveError, type ObjectStore, withCheckedListings } from "../../archive/index.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { STORE_LIMITS, type StoreLimits } from "./limits.ts";
 import { toArchiveError } from "./store-error.ts";
-import { parseStoreUrl } from "./store-url.ts";
+import { parseStoreUrl, type S3Location, type StoreLocation } from "./store-url.ts";
+
+async function connect(location: S3Location, limits: StoreLimits) {
+  return new (await import("./s3-connection.ts")).S3Connection(location, limits);
+}
+
+async function load(location: StoreLocation, limits: StoreLimits): Promise<ObjectStore> {
+  if (location.type === "directory") return new DirectoryStore(location.path, limits);
+  const connection = await connect(location, limits);
+  if (location.asOfMs === null) return new (await import("./s3-store.ts")).S3Store(connection);
+  return new (await import("./s3-past.ts")).PastS3Store(connection, location.asOfMs);
+}
 
 /** @throws ArchiveError ARCHIVE_URL_INVALID */
 export function openStore(url: string, overrides: Partial<StoreLimits> = {}): ObjectStore {
   const location = parseStoreUrl(url);
-  const limits = { ...STORE_LIMITS, ...overrides };
-  let store: ObjectStore | undefined;
-  const call = async <T>(task: (opened: ObjectStore) => Promise<T>): Promise<T> => {
+  let store: Promise<ObjectStore> | undefined;
+  const call = async <T>(
+    name: keyof ObjectStore,
+    task: (opened: ObjectStore) => Promise<T>,
+  ): Promise<T> => {
     try {
-      if (location.type === "directory") store ??= new DirectoryStore(location.path, limits);
-      else if (store === undefined) {
-        const { S3Store } = await import("./s3-store.ts");
-        store ??= new S3Store(location, limits);
-      }
-      return await task(store);
+      store ??= load(location, { ...STORE_LIMITS, ...overrides }).then(withCheckedListings);
+      return await task(await store);
     } catch (error) {
-      throw toArchiveError(error, location);
+      throw toArchiveError(error, location, name);
     }
   };
   return {
-    put: (path, bytes) => call((opened) => opened.put(path, bytes)),
-    get: (path) => call((opened) => opened.get(path)),
-    list: (directory) => call((opened) => opened.list(directory)),
-    delete: (path) => call((opened) => opened.delete(path)),
+    put: (path, bytes) => call("put", (opened) => opened.put(path, bytes)),
+    get: (path) => call("get", (opened) => opened.get(path)),
+    list: (directory) => call("list", (opened) => opened.list(directory)),
+    delete: (path) => call("delete", (opened) => opened.delete(path)),
   };
+}
+
+async function readPast(
+  location: S3Location,
+  name: "readChanges" | "readDeletedTimelines",
+): Promise<readonly BucketChange[]> {
+  try {
+    return await (await import("./s3-past.ts"))[name](await connect(location, STORE_LIMITS));
+  } catch (error) {
+    throw toArchiveError(error, location, "list");
+  }
+}
+
+/** When objects of a versioned bucket were deleted or overwritten. @throws ArchiveError */
+export function listBucketChanges(url: string): Promise<readonly BucketChange[]> {
+  const location = parseStoreUrl(url);
+  if (location.type === "s3") return readPast(location, "readChanges");
+  throw new ArchiveError("ARCHIVE_NOT_VERSIONED", "a directory has no earlier states");
+}
+
+/**
+ * Keeps a new cluster from starting blank where someone has deleted its backups.
+ * @param url of an archive without timelines
+ * @throws ArchiveError ARCHIVE_DELETED
+ */
+export async function assertNeverUsed(url: string): Promise<void> {
+  const location = parseStoreUrl(url);
+  if (location.type !== "s3") return;
+  const [deleted] = await readPast(location, "readDeletedTimelines");
+  if (deleted === undefined || deleted.fromMs >= (location.asOfMs ?? Number.POSITIVE_INFINITY))
+    return;
+  throw new ArchiveError(
+    "ARCHIVE_DELETED",
+    `the archive was deleted at about ${new Date(deleted.fromMs).toISOString()}, but the bucket ` +
+      "has its versions: restore with asOf and a time from `kv backup versions`, or use another " +
+      "prefix to start blank",
+  );
 }

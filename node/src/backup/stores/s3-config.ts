@@ -1,5 +1,6 @@
 /** The options of the SDK's client, and the mounted files that they depend on. */
 import { readFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
@@ -14,6 +15,8 @@ const IDLE_SOCKET_MS = 8000;
 export interface S3Files {
   readonly ca?: string;
   readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string };
+  /** The SDK's own files. Only it parses them, but a change needs a new client. */
+  readonly shared?: readonly string[];
 }
 
 function readText(path: string, isOptional = false): string {
@@ -29,9 +32,40 @@ function readText(path: string, isOptional = false): string {
   return text;
 }
 
+function readSharedFiles(): readonly string[] {
+  const { AWS_SHARED_CREDENTIALS_FILE, AWS_CONFIG_FILE } = process.env;
+  return [
+    AWS_SHARED_CREDENTIALS_FILE || "~/.aws/credentials",
+    AWS_CONFIG_FILE || "~/.aws/config",
+  ].map((path) => {
+    try {
+      return readFileSync(path.startsWith("~/") ? join(homedir(), path.slice(2)) : path, "utf8");
+    } catch {
+      // The SDK also treats a file that it can't read as empty.
+      return "";
+    }
+  });
+}
+
+/** The variables for Node's agents. As in curl and Go, a proxy without a scheme is `http:`. */
+function proxyVariables(): Record<string, string> {
+  const read = (name: string): string =>
+    (process.env[name.toLowerCase()] || process.env[name] || "").trim();
+  const proxies = ["HTTP_PROXY", "HTTPS_PROXY"].filter(read).map((name) => {
+    const url = read(name).includes("://") ? read(name) : `http://${read(name)}`;
+    if (/^https?:$/.test(URL.parse(url)?.protocol ?? "")) return [name, url];
+    throw new ArchiveError("BACKUP_SETTING_INVALID", `${name} must be like http://HOST:PORT`);
+  });
+  // Node matches a bare domain only exactly. Other programs also match the names below it.
+  const direct = read("NO_PROXY")
+    .split(/[\s,]+/)
+    .flatMap((host) => (/^[a-z]/i.test(host) ? [host, `.${host}`] : [host]));
+  return { ...Object.fromEntries(proxies), NO_PROXY: direct.join() };
+}
+
 export function readS3Files({ caFile, credentialsDirectory: directory }: S3Location): S3Files {
   const trust = caFile === null ? {} : { ca: readText(caFile) };
-  if (directory === null) return trust;
+  if (directory === null) return { ...trust, shared: readSharedFiles() };
   const sessionToken = readText(join(directory, "AWS_SESSION_TOKEN"), true);
   const credentials = {
     accessKeyId: readText(join(directory, "AWS_ACCESS_KEY_ID")),
@@ -45,13 +79,16 @@ export function s3Config(
   { endpoint, region, pathStyle }: S3Location,
   { ca, credentials }: S3Files,
   { idleMsMax, requestMsMax }: StoreLimits,
-): S3ClientConfig & { readonly clientConfig: S3ClientConfig } {
+): S3ClientConfig & { readonly clientConfig: S3ClientConfig; readonly ignoreCache: boolean } {
   const { AWS_REGION, AWS_DEFAULT_REGION, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
   const knownRegion = region || AWS_REGION || AWS_DEFAULT_REGION;
-  const agent = { keepAlive: true, timeout: IDLE_SOCKET_MS };
+  const proxyEnv = proxyVariables();
+  const agent = { keepAlive: true, timeout: IDLE_SOCKET_MS, proxyEnv };
   return {
     ...(endpoint !== null && { endpoint }),
     ...(credentials !== undefined && { credentials }),
+    // Otherwise the SDK reads its shared files once per process.
+    ignoreCache: true,
     region: knownRegion || "us-east-1",
     followRegionRedirects: !knownRegion,
     forcePathStyle: pathStyle ?? Boolean(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL),
@@ -67,7 +104,8 @@ export function s3Config(
       requestHandler: {
         connectionTimeout: idleMsMax / 2,
         socketTimeout: idleMsMax / 2,
-        httpsAgent: ca === undefined ? {} : { ca: [ca, ...rootCertificates] },
+        httpAgent: { proxyEnv },
+        httpsAgent: { proxyEnv, ...(ca !== undefined && { ca: [ca, ...rootCertificates] }) },
       },
     },
   };

@@ -7,6 +7,7 @@ import { ArchiveError } from "../../archive/index.ts";
 import type { StoreLocation } from "./store-url.ts";
 
 const MESSAGE_LENGTH_MAX = 400;
+const DENIED = /^(EACCES|EPERM|EROFS)$/;
 const CODE = /^[A-Za-z][\w.]{0,63}$/;
 
 /** Returns a nested property as text, or "" if there is none. */
@@ -14,10 +15,19 @@ export function fieldOf(error: unknown, ...path: readonly string[]): string {
   return String(path.reduce((value, name) => Reflect.get(Object(value), name), error) ?? "");
 }
 
-export function toArchiveError(cause: unknown, location: StoreLocation): ArchiveError {
+/** @param call what was attempted, which the message names if that was denied */
+export function toArchiveError(
+  cause: unknown,
+  location: StoreLocation,
+  call: string,
+): ArchiveError {
   const [code, reason] = describe(cause);
   const where = location.type === "s3" ? `bucket ${location.bucket}` : location.path;
-  return new ArchiveError(code, `${where}: ${reason.slice(0, MESSAGE_LENGTH_MAX)}`, { cause });
+  const isDenied = fieldOf(cause, "$metadata", "httpStatusCode") === "403" || DENIED.test(code);
+  const action = fieldOf(cause, "action");
+  const denial = isDenied ? `the ${call}${action && ` (s3:${action})`} is denied: ` : "";
+  const message = `${where}: ${denial}${reason.slice(0, MESSAGE_LENGTH_MAX)}`;
+  return new ArchiveError(code, message, { cause });
 }
 
 function describe(error: unknown): readonly [code: string, reason: string] {
@@ -39,8 +49,10 @@ function describe(error: unknown): readonly [code: string, reason: string] {
   return [serverCode, `${message} (HTTP ${status}${hint})`];
 }
 
+/** Also removes the password of a proxy. */
 function withoutIds(message: string): string {
   return message
+    .replaceAll(/\/\/\S*@/g, "//")
     .replaceAll(/(arn:[\w-]+:s3:::[^/\s]+\/)[^\s"]+/g, "$1*")
     .replaceAll(/((?:request|host|trace)[ _-]?id\W{1,3})[\w+/=-]+/gi, "$1*")
     .replaceAll(/\d{4}-?\d\d-?\d\dT[\d:.]+Z|[\da-f-]{16,}/gi, "*")

@@ -9,6 +9,7 @@ test("paths are decoded, and extra slashes make no difference", () => {
     "s3://b": { bucket: "b", prefix: "", pathStyle: null },
     "s3://b.c//x%20y/z/?pathStyle=false": { bucket: "b.c", prefix: "x y/z/", pathStyle: false },
     "s3://b/?endpoint=http://[::1]:9&region=auto": { endpoint: "http://[::1]:9", region: "auto" },
+    "s3://b?asOf=1970-01-01T01:00:01+01:00": { asOfMs: 1000 },
   })) {
     assert.partialDeepStrictEqual(parseStoreUrl(url), expected);
   }
@@ -21,6 +22,8 @@ test("an invalid URL is rejected without quoting it", () => {
     ...["s3://b/%hush", "s3://b/a%2Fhush", "s3://b?hush", "s3://b?key=hush", "s3://b?caFile="],
     ...["s3://b?pathStyle=hush", "s3://b?region=a&region=hush", "s3://b?region=hush/"],
     ...["s3://b?endpoint=hush:9000", "s3://b?endpoint=http://id:hush@host"],
+    ...["s3://b?asOf=hush", "s3://b?asOf=2026-02-30T00:00:00Z", "s3://b?asOf=2026-02-01T00:00"],
+    ...["s3://b?serverSideEncryption=hush", "s3://b?serverSideEncryption=AES256&kmsKeyId=hush"],
   ]) {
     assert.throws(() => parseStoreUrl(url), { code: "ARCHIVE_URL_INVALID" }, url);
     assert.throws(

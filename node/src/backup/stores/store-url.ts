@@ -1,5 +1,6 @@
 /** Parses the URL of an archive. Errors never quote it, because it may contain a secret. */
 import { resolve } from "node:path";
+import { parseTarget } from "@kvcluster/protocol";
 import { ArchiveError } from "../../archive/index.ts";
 import { isName } from "./limits.ts";
 
@@ -13,11 +14,19 @@ export interface S3Location {
   readonly pathStyle: boolean | null;
   readonly credentialsDirectory: string | null;
   readonly caFile: string | null;
+  readonly serverSideEncryption: (typeof ENCRYPTIONS)[number] | null;
+  readonly kmsKeyId: string | null;
+  /** If set, the bucket is read as it was just before this time. */
+  readonly asOfMs: number | null;
 }
 
 export type StoreLocation = S3Location | { readonly type: "directory"; readonly path: string };
 
-const PARAMETERS = ["endpoint", "region", "pathStyle", "credentialsDirectory", "caFile"];
+const PARAMETERS = [
+  ...["endpoint", "region", "pathStyle", "credentialsDirectory", "caFile"],
+  ...["serverSideEncryption", "kmsKeyId", "asOf"],
+];
+const ENCRYPTIONS = ["AES256", "aws:kms", "aws:kms:dsse"] as const;
 
 function invalid(reason: string): ArchiveError {
   return new ArchiveError("ARCHIVE_URL_INVALID", `the archive's URL ${reason}`);
@@ -77,7 +86,38 @@ function parseS3(url: URL): S3Location {
     pathStyle: style === null ? null : style === "true",
     credentialsDirectory: query.get("credentialsDirectory"),
     caFile: query.get("caFile"),
+    ...parseEncryption(query),
+    asOfMs: parseAsOf(query.get("asOf")),
   };
+}
+
+function parseEncryption(
+  query: URLSearchParams,
+): Pick<S3Location, "serverSideEncryption" | "kmsKeyId"> {
+  const [given, kmsKeyId] = [query.get("serverSideEncryption"), query.get("kmsKeyId")];
+  const serverSideEncryption = ENCRYPTIONS.find((one) => one === given) ?? null;
+  if (serverSideEncryption !== given)
+    throw invalid(`needs one of ${ENCRYPTIONS.join(", ")} for serverSideEncryption`);
+  if (kmsKeyId !== null && !given?.startsWith("aws:kms"))
+    throw invalid("needs serverSideEncryption=aws:kms with a kmsKeyId");
+  if (kmsKeyId !== null && !/^[!-~]+$/.test(kmsKeyId)) throw invalid("has an invalid kmsKeyId");
+  return { serverSideEncryption, kmsKeyId };
+}
+
+function parseAsOf(text: string | null): number | null {
+  if (text === null) return null;
+  // In a query, the plus sign of an offset stands for a space.
+  const target = parseTarget(text.replace(/ (?=\d\d:\d\d$)/, "+"), 0);
+  // An age would be another time for each process of a restore.
+  if (target?.type === "time" && text.includes(":")) return target.timeMs;
+  throw invalid("needs a time such as 2026-03-01T12:00:00Z for asOf");
+}
+
+/** @throws ArchiveError ARCHIVE_URL_INVALID if the URL names a past state of a bucket */
+export function assertPresent(url: string): void {
+  const location = parseStoreUrl(url);
+  if (location.type === "s3" && location.asOfMs !== null)
+    throw invalid("can have asOf only for reading and restoring, not to archive or to follow");
 }
 
 function checkEndpoint(url: URL | null): void {

@@ -53,6 +53,10 @@ test("a new key becomes the active one, and the others stay until they are delet
   assert.deepEqual([ring.id, ring.keys[active]], [id, keys[active]]);
   assert.notEqual(ring.active, active);
   assert.equal(Object.keys(ring.keys).length, 2);
+  const replaced = { replacedRecoveryKeys: { age1leaked: "age1new" } };
+  const marked = JSON.stringify({ ...JSON.parse(first), ...replaced });
+  const kept = JSON.parse(await change(marked, { type: "rotateKey", ...about }));
+  assert.partialDeepStrictEqual(kept, replaced, "a leaked recovery key must stay replaced");
   // It was done before.
   await changesNothing(rotated, { type: "rotateKey", ...about });
   const old = { type: "deleteKeys", secret: "store-keyring", keys: [active, ring.active] } as const;

@@ -17,6 +17,7 @@ export const KEY_RING_KEY = "key-ring.json";
 const KEY_BYTES = 32;
 const KEY_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const PLAIN_KEY = /^[A-Za-z0-9+/]{43}=$/;
+const RECIPIENT = /^age1[0-9a-z]+$/;
 /** By a key service. */
 const WRAPPED_KEY = /^kms-v2:[A-Za-z0-9+/]+={0,2}$/;
 
@@ -24,6 +25,8 @@ interface KeyRing {
   readonly id: string;
   readonly active: string;
   readonly keys: Readonly<Record<string, string>>;
+  /** Only nodes use it, but every change must keep it. */
+  readonly replacedRecoveryKeys?: unknown;
 }
 
 function newKeyId(): string {
@@ -52,12 +55,14 @@ export function validateKeyRing(text: string): string | null {
 }
 
 function errorOf(ring: Readonly<Record<string, unknown>>): string | null {
-  const known = ["version", "id", "active", "keys"];
+  const known = ["version", "id", "active", "keys", "replacedRecoveryKeys"];
   if (Object.keys(ring).some((field) => !known.includes(field))) {
-    return " has an unknown field beside version, id, active, keys";
+    return " has an unknown field beside version, id, active, keys, replacedRecoveryKeys";
   }
   if (ring["version"] !== "1") return ': "version" must be 1';
   if (!KEY_ID.test(textOf(ring["id"]) ?? "")) return ': "id" is missing or no name';
+  if (!areReplacements(ring["replacedRecoveryKeys"] ?? {}))
+    return ': "replacedRecoveryKeys" must map leaked public keys to ones that aren\'t leaked';
   const keys = ring["keys"];
   if (!isRecord(keys) || Object.keys(keys).length === 0) return ': "keys" has no key';
   const active = textOf(ring["active"]) ?? "";
@@ -67,6 +72,14 @@ function errorOf(ring: Readonly<Record<string, unknown>>): string | null {
     return !KEY_ID.test(id) || !(PLAIN_KEY.test(key) || WRAPPED_KEY.test(key));
   });
   return bad === -1 ? null : `: key ${bad + 1} is not the base64 of ${KEY_BYTES} bytes`;
+}
+
+function areReplacements(value: unknown): boolean {
+  if (!isRecord(value)) return false;
+  return Object.entries(value).every(([leaked, key]) => {
+    const text = textOf(key) ?? "";
+    return RECIPIENT.test(leaked) && RECIPIENT.test(text) && !Object.hasOwn(value, text);
+  });
 }
 
 /** Every scalar stays text, as the node reads it. */
@@ -88,7 +101,8 @@ function readRing(text: string): KeyRing | null {
   if (ring === null || !isRecord(ring["keys"])) return null;
   const keys = Object.entries(ring["keys"]).map(([id, key]) => [id, textOf(key) ?? ""]);
   const [id = "", active = ""] = [ring["id"], ring["active"]].map((one) => textOf(one) ?? "");
-  return { id, active, keys: Object.fromEntries(keys) };
+  const { replacedRecoveryKeys } = ring;
+  return { id, active, keys: Object.fromEntries(keys), replacedRecoveryKeys };
 }
 
 export function observeKeyRing(text: string, createdAt: number): ObservedKeyRing | null {

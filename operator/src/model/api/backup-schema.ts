@@ -14,6 +14,8 @@ function matching(
   return text(description, { ...rest, rules: [{ rule: `self.matches('^${pattern}$')`, message }] });
 }
 
+const TIME = "[0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})";
+const BECH32 = "[02-9ac-hj-np-z]";
 const SEGMENT = "[A-Za-z0-9_][-A-Za-z0-9_.=]*";
 
 const s3 = Type.Object(
@@ -47,8 +49,24 @@ const s3 = Type.Object(
       ),
     ),
     caConfigMap: Type.Optional(objectName("ConfigMap with the server's CA in its key `ca.crt`.")),
+    serverSideEncryption: Type.Optional(
+      oneOf("Encryption that each upload asks the server for. Left out: the bucket's default.", {
+        values: ["AES256", "aws:kms", "aws:kms:dsse"],
+      }),
+    ),
+    kmsKeyId: Type.Optional(text("ID, ARN or alias of the key for `aws:kms`.", { max: 2048 })),
   },
-  { description: "An archive in an S3 bucket." },
+  {
+    description: "An archive in an S3 bucket.",
+    ...checked([
+      {
+        rule:
+          "!has(self.kmsKeyId) || " +
+          "(has(self.serverSideEncryption) && self.serverSideEncryption != 'AES256')",
+        message: "kmsKeyId needs serverSideEncryption: aws:kms",
+      },
+    ]),
+  },
 );
 
 const directory = Type.Object(
@@ -108,9 +126,10 @@ export const backupSchema = Type.Object(
       { description: "A CronJob that restores the archive to a temporary volume and checks it." },
     ),
     recoveryKeys: list(
-      matching("An age X25519 recipient.", {
-        max: 62,
-        pattern: "age1[02-9ac-hj-np-z]{58}",
+      matching("An age recipient: X25519, or post-quantum.", {
+        max: 1959,
+        // RE2 allows at most 1,000 repetitions.
+        pattern: `age1(${BECH32}{58}|pq1${BECH32}{976}${BECH32}{976})`,
         message: "must be a public key that begins with age1, as `kv backup keygen` prints it",
       }),
       {
@@ -156,15 +175,24 @@ export const archiveRestoreSchema = Type.Object(
           "creation of the KVCluster. Left out: the latest state.",
         {
           max: 64,
-          pattern:
-            "([0-9]{4}(-[0-9]{2}){2}T[0-9:]{8}([.][0-9]+)?(Z|[-+][0-9]{2}:[0-9]{2})" +
-            "|([0-9]+[smhd])+)",
+          pattern: `(${TIME}|([0-9]+[smhd])+)`,
           message:
             "must be a time with an offset, such as 2026-05-04T13:59:00Z, or an age such as 15m",
         },
       ),
     ),
     toRevision: Type.Optional(count("Restore the state after this revision.")),
+    asOf: Type.Optional(
+      matching(
+        "Read a versioned bucket as it was before this time, without later deletes and " +
+          "overwrites. `kv backup versions` shows when those began.",
+        {
+          max: 64,
+          pattern: TIME,
+          message: "must be a time with an offset, such as 2026-05-04T13:59:00Z",
+        },
+      ),
+    ),
     ifEmpty: oneOf("`StartBlank` has no effect if `spec.backup` names another archive.", {
       values: ["Fail", "StartBlank"],
       default: "Fail",
@@ -196,6 +224,12 @@ export const archiveRestoreSchema = Type.Object(
           "[has(self.toTime), has(self.toRevision), self.follow, self.ifEmpty == 'StartBlank']" +
           ".filter(isSet, isSet).size() <= 1",
         message: "give at most one of toTime, toRevision, follow and ifEmpty: StartBlank",
+      },
+      {
+        rule:
+          "!has(self.asOf) || " +
+          "!(has(self.persistentVolumeClaim) || self.follow || self.ifEmpty == 'StartBlank')",
+        message: "asOf needs a bucket, and can't be combined with follow or ifEmpty: StartBlank",
       },
       { rule: "!has(self.promote) || self.follow", message: "promote needs follow: true" },
     ]),

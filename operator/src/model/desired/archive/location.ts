@@ -8,16 +8,21 @@ import type { JsonObject } from "../json.ts";
 
 const CREDENTIALS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 
-export function archiveUrl({ s3, persistentVolumeClaim }: ArchiveLocation): string {
-  if (s3 === undefined) return `file://${paths.archive}/${persistentVolumeClaim?.path}`;
+export function archiveUrl(location: ArchiveLocation & { readonly asOf?: string }): string {
+  const { s3, persistentVolumeClaim, asOf } = location;
+  const url = s3?.url ?? `file://${paths.archive}/${persistentVolumeClaim?.path}`;
   const query = Object.entries({
-    endpoint: s3.endpoint,
-    region: s3.region,
-    pathStyle: s3.pathStyle?.toString(),
-    credentialsDirectory: s3.credentialsSecret && paths.archive,
-    caFile: s3.caConfigMap && `${paths.archive}/ca.crt`,
+    endpoint: s3?.endpoint,
+    region: s3?.region,
+    pathStyle: s3?.pathStyle?.toString(),
+    credentialsDirectory: s3?.credentialsSecret && paths.archive,
+    caFile: s3?.caConfigMap && `${paths.archive}/ca.crt`,
+    serverSideEncryption: s3?.serverSideEncryption,
+    kmsKeyId: s3?.kmsKeyId,
+    // The tool rejects it for a directory, which is better than restoring another state.
+    asOf,
   }).flatMap(([name, value]) => (value ? `${name}=${encodeURIComponent(value)}` : []));
-  return query.length === 0 ? s3.url : `${s3.url}?${query.join("&")}`;
+  return query.length === 0 ? url : `${url}?${query.join("&")}`;
 }
 
 /** Equal for two locations that differ only in how they are accessed. */

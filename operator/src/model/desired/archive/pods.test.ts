@@ -10,7 +10,7 @@ import { childNames } from "../../names.ts";
 import { nodeConfig } from "../config/node-config.ts";
 import { valueAt } from "../json.ts";
 import { archiveRestoreOf } from "./location.ts";
-import { buildArchiveRestorePod, buildFollowerPod, buildPlanPod } from "./pods.ts";
+import { buildArchiveRestorePod, buildFollowerPod, buildPlanPod, requestOf } from "./pods.ts";
 
 const s3 = { url: "s3://b/p", endpoint: "https://s3:9000", credentialsSecret: "bucket" };
 const status = { backup: { timeline: "abc", periods: [], keysNeeded: [] } };
@@ -74,4 +74,26 @@ test("a restore from another archive uses its credentials, and never starts blan
 
 test("the CronJob of the longest name has a valid name", () => {
   assert.equal(childNames("a".repeat(52)).restoreTest.length, 52);
+});
+
+test("only a restore reads the bucket's past, and all pods get its encryption and proxy", () => {
+  const env = [{ name: "HTTPS_PROXY", value: "http://proxy:3128" }];
+  const backup = { s3: { ...s3, serverSideEncryption: "aws:kms", kmsKeyId: "alias/a" } };
+  const podsFor = (asOf: string) => {
+    const spec = { backup, podTemplate: { env }, bootstrap: { restore: { archive: { asOf } } } };
+    const inputs = inputsWith(spec, { cluster: clusterWith(spec, status) });
+    const restore = archiveRestoreOf(inputs.cluster) ?? assert.fail();
+    const request = requestOf(inputs.cluster, restore);
+    const readers = [buildPlanPod(inputs, restore), buildArchiveRestorePod(inputs, restore, "{}")];
+    const nodes = [nodeConfig(inputs.cluster, inputs.issuer), templateField(inputs, "spec")];
+    return { request, readers, others: [nodes, childOf(inputs, "CronJob/store-restore-test")] };
+  };
+  const { request, readers, others } = podsFor("2026-05-04T13:59:00+02:00");
+  for (const text of [...readers, ...others].map((one) => JSON.stringify(one))) {
+    assert.match(text, /serverSideEncryption=aws%3Akms&kmsKeyId=alias%2Fa/);
+    assert.match(text, /HTTPS_PROXY/);
+  }
+  for (const pod of readers) assert.match(JSON.stringify(pod), /asOf=2026-05-04T13%3A59%3A00%2B02/);
+  assert.doesNotMatch(JSON.stringify(others), /asOf/);
+  assert.notEqual(podsFor("2026-05-04T13:58:00Z").request, request, "a new time needs a new plan");
 });

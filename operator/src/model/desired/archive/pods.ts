@@ -90,11 +90,11 @@ function keyArguments({ spec }: KVCluster): readonly string[] {
 
 /** Hash of the fields that invalidate a plan when they change. */
 export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string {
-  const { timeline, toTime, toRevision, ifEmpty, follow } = restore;
+  const { timeline, toTime, toRevision, asOf, ifEmpty, follow } = restore;
   // A standby looks for new shards of its primary when it gets more of its own.
   const shards = follow ? spec.sharding?.shards : undefined;
   const archive = archiveIdentity(restore);
-  return stableHash({ archive, timeline, toTime, toRevision, ifEmpty, follow, shards });
+  return stableHash({ archive, timeline, toTime, toRevision, asOf, ifEmpty, follow, shards });
 }
 
 /** An age counts from the KVCluster's creation, so that every attempt restores the same moment. */

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fakeKubectl, store } from "../../testing/kubectl.ts";
+import { type KeyRingDocument, keysInEffect, replaceInRing } from "./replace-key.ts";
+
+const RING: KeyRingDocument = { active: "first", keys: { first: "secret" } };
+const RECIPIENT = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+
+test("each replacement adds an encryption key, and the first settings lead to the last key", () => {
+  const change = { configured: ["a"], leaked: null };
+  const once = replaceInRing(RING, { ...change, recipient: "b" });
+  assert.notEqual(once.active, RING.active);
+  assert.equal(replaceInRing(once, { ...change, recipient: "b" }), once, "it can be repeated");
+  const twice = replaceInRing(once, { ...change, recipient: "c" });
+  assert.equal(Object.keys(twice.keys).length, 3);
+  assert.deepEqual(keysInEffect(twice, ["a", "b", "other"]), ["c", "other"]);
+  assert.throws(() => replaceInRing(twice, { ...change, recipient: "a" }), /is a leaked one/);
+});
+
+test("nothing is replaced on a guess, or in a key ring that a key service has wrapped", () => {
+  const change = { configured: ["a", "b"], leaked: "a", recipient: "c" };
+  assert.throws(() => replaceInRing(RING, { ...change, leaked: null }), /--leaked/);
+  assert.throws(() => replaceInRing(RING, { ...change, leaked: "d" }), /doesn't use/);
+  const wrapped = { ...RING, keys: { first: "kms-v2:Cg==" } };
+  assert.throws(() => replaceInRing(wrapped, change), /key service/);
+});
+
+test("kubectl kv changes only the operator's Secret, and only for a valid public key", async () => {
+  const spec = { backup: { recoveryKeys: ["age1leaked"] } };
+  const data = { "key-ring.json": btoa(JSON.stringify({ version: 1, ...RING })) };
+  for (const [kind, key, error, isChanged] of [
+    ["ExternalSecret", RECIPIENT, /isn't the operator's/, false],
+    ["KVCluster", RECIPIENT.replace(/p$/, "q"), /public key is invalid/, false],
+    ["KVCluster", RECIPIENT, /Changed the Secret store-keyring/, true],
+  ] as const) {
+    const kubectl = fakeKubectl({
+      "get kvclusters.kvcluster.io store": { out: { ...store, spec } },
+      "get secret store-keyring": { out: { metadata: { ownerReferences: [{ kind }] }, data } },
+      "replace --filename=-": {},
+    });
+    assert.match((await kubectl.plugin(["replace-recovery-key", "store", key])).err, error);
+    assert.equal(/replace --filename/.test(kubectl.calls().join()), isChanged);
+  }
+});
