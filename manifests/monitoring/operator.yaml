@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 301acd0eaef9e7018206d7a5a6eca387
+# chart aed3b83812dfce90472861dbb683fe06
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

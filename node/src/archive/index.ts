@@ -4,8 +4,8 @@
  */
 
 export { type Catalog, idsMarked, walk } from "./catalog.ts";
-export { type Branch, decide, type History, isReplaced } from "./history.ts";
 export { incompleteListing, withCheckedListings } from "./checked-listings.ts";
+export { type Branch, decide, type History, isReplaced } from "./history.ts";
 export {
   directoryOf,
   type FullBackup,

@@ -89,3 +89,24 @@ test("a removed shard's objects are deleted with the last backup that needs them
   assert.deepEqual(await keptAt(500), [true, true]);
   assert.deepEqual(await keptAt(520), [true, false]);
 });
+
+test("parts stay if a listing that ends early could have hidden their manifest", async () => {
+  assert.deepEqual(await pass(fourBackups().add("a/parts/500.x/0"), 9000, 4), ["10-44", 0]);
+});
+
+test("a full bucket loses what has expired at once, and keeps the rest", async () => {
+  const tested = { timeMs: 1, id: "100.f", index: 16, durationMs: 1, error: "" };
+  const archive = fourBackups()
+    .mark({ type: "tested", ...tested })
+    .mark({ type: "expired", timeMs: 8999, id: "200.f", index: 20 });
+  const { directories: partIds } = await archive.store.list("a/parts");
+  const facts = { ...(await archive.catalog()), partIds, isFull: true };
+  const plan = planRetention(facts, POLICY, 9000) ?? assert.fail();
+  for await (const path of obsoletePaths(archive.store, facts, plan))
+    await archive.store.delete(path);
+  const periods = periodsOf(await archive.catalog());
+  const revisions = periods.flatMap(({ from, to }) => [from.revision, to.revision]);
+  assert.deepEqual(revisions, [10, 16, 40, 44]);
+  const { directories } = await archive.store.list("a/parts");
+  assert.deepEqual(directories.toSorted(), ["100.f", "400.f"]);
+});

@@ -49,11 +49,13 @@ export interface RetentionFacts extends Catalog {
   readonly partIds: readonly string[];
   /** Shard 0 also deletes for former shards, which have no leader any more. */
   readonly isHome?: boolean;
+  /** The bucket accepts no marker, so the plan deletes at once whatever would only expire. */
+  readonly isFull?: boolean;
 }
 
 /** Pure. @returns null if there is no usable full backup, in which case nothing may be deleted */
 export function planRetention(
-  { fulls, manifests, markers, ranges, samples, partIds, isHome }: RetentionFacts,
+  { fulls, manifests, markers, ranges, samples, partIds, isHome, isFull }: RetentionFacts,
   policy: RetentionPolicy,
   nowMs: number,
 ): RetentionPlan | null {
@@ -80,11 +82,11 @@ export function planRetention(
     if ((rangeAt(ranges, tested.last)?.last ?? 0) > tested.last)
       expiring.push({ id: LOG_ID, index: tested.last });
   }
-  const abandonedBeforeMs = nowMs - policy.graceMs;
+  const abandonedBeforeMs = isFull ? Number.POSITIVE_INFINITY : nowMs - policy.graceMs;
   const inGrace = markers.flatMap((one) =>
     one.type === "expired" && one.timeMs > abandonedBeforeMs ? [one] : [],
   );
-  const keptFrom = [...expiring, ...inGrace].reduce(
+  const keptFrom = (isFull ? [] : [...expiring, ...inGrace]).reduce(
     (least, one) => Math.min(least, one.index),
     oldest.index,
   );
@@ -99,10 +101,11 @@ export function planRetention(
     ...markers.filter(({ type, id }) => WRITER_MARKERS.has(type) && termOfWriter(id) < oldestTerm),
     ...tests.slice(0, -TEST_MARKERS_KEPT).filter((one) => one !== passed),
   ];
-  const keptIds = new Set([...listed, ...inGrace].map(({ id }) => id));
-  const obsoleteParts = partIds.filter(
-    (id) => !keptIds.has(id) && (expiredIds.has(id) || timeOfId(id) <= abandonedBeforeMs),
-  );
+  const kept = listed.filter((one) => !(isFull && expiring.includes(one)));
+  const keptIds = new Set([...kept, ...inGrace].map(({ id }) => id));
+  const obsoleteParts = abandonedParts(partIds, manifests, abandonedBeforeMs)
+    .concat(partIds.filter((id) => expiredIds.has(id) || expiring.some((one) => one.id === id)))
+    .filter((id) => !keptIds.has(id));
   const obsoleteShards = isHome ? formerShards(samples, oldestIndex) : [];
   return {
     expiring,
@@ -111,9 +114,19 @@ export function planRetention(
     tested,
     oldestIndex,
     obsoleteMarkers,
-    obsoleteParts,
+    obsoleteParts: [...new Set(obsoleteParts)],
     obsoleteShards,
   };
+}
+
+/** Parts after the newest manifest stay, because a listing that ends early would hide theirs. */
+function abandonedParts(
+  partIds: readonly string[],
+  manifests: Catalog["manifests"],
+  beforeMs: number,
+): readonly string[] {
+  const newestMs = manifests.reduce((most, { id }) => Math.max(most, timeOfId(id)), 0);
+  return partIds.filter((id) => timeOfId(id) <= Math.min(beforeMs, newestMs));
 }
 
 function obsoleteSamples(samples: Catalog["samples"], oldestIndex: number): Catalog["samples"] {

@@ -33,7 +33,7 @@ export async function nextSecond(): Promise<void> {
 }
 
 export function testVersions(title: string, server: S3Server): void {
-  test(`${title}: asOf reads a bucket without later deletes, overwrites and forgeries`, async () => {
+  test(`${title}: asOf ignores later deletes, overwrites and forgeries`, async () => {
     const url = server.url("past");
     const store = openStore(url);
     const before = (timeMs: number) => server.url("past", { asOf: new Date(timeMs).toISOString() });

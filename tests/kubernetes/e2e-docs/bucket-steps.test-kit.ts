@@ -24,9 +24,12 @@ export async function archiveToVersionedBucket({ workspace, terminal }: Context)
   workspace.placeholders.set("other-backups", `${server.bucket}/copy`);
   await enableVersioning(server);
   const remotes = ["SOURCE", "TARGET"].flatMap((remote) =>
-    Object.entries({ TYPE: "s3", PROVIDER: "Other", ENV_AUTH: true, ENDPOINT: server.endpoint }).map(
-      ([name, value]) => `RCLONE_CONFIG_${remote}_${name}=${value}`,
-    ),
+    Object.entries({
+      TYPE: "s3",
+      PROVIDER: "Other",
+      ENV_AUTH: true,
+      ENDPOINT: server.endpoint,
+    }).map(([name, value]) => `RCLONE_CONFIG_${remote}_${name}=${value}`),
   );
   const env = { ...server.credentials, AWS_ENDPOINT_URL: server.endpoint, NODES: "1" };
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
@@ -42,6 +45,9 @@ export async function archiveToVersionedBucket({ workspace, terminal }: Context)
 export async function deleteArchive({ workspace }: Context): Promise<void> {
   const store = openStore(workspace.read(URL_FILE));
   await nextSecond();
-  workspace.placeholders.set("2026-05-04T14:02:11.000Z", `${new Date().toISOString().slice(0, 19)}Z`);
+  workspace.placeholders.set(
+    "2026-05-04T14:02:11.000Z",
+    `${new Date().toISOString().slice(0, 19)}Z`,
+  );
   for await (const { path } of walk(store, "store")) await store.delete(path);
 }

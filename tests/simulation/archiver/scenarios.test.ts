@@ -5,6 +5,7 @@ import { optionsWith } from "../../../bench/scale/timeouts.ts";
 import { VirtualCluster } from "../../../bench/scale/virtual-cluster.ts";
 import {
   type Archive,
+  ArchiveError,
   Archiver,
   type ArchiverOptions,
   type Destination,
@@ -251,3 +252,55 @@ test("a backup from a clock that was a year ahead doesn't suspend the schedule",
     Number(archiver.status()?.nextFullMs) <= archive.cluster.partsOf(0).runtime.wallMs() + DAY_MS,
   );
 });
+
+for (const [code, withinMs] of [
+  ["QuotaExceeded", 60_000],
+  ["InternalError", 1_500_000],
+] as const) {
+  test(`a bucket that rejects uploads with ${code} is freed within the grace period`, async () => {
+    const archive = await startSingle();
+    const archiver = archive.start(0, { retentionMs: 0, fullBackupsMin: 2 }, 1000);
+    await archive.pass(20_000);
+    for (let round = 0; round < 3; round += 1)
+      await Promise.all([archiver.execute("full", 10_000), archive.pass(20_000)]);
+    const { store } = archive;
+    const [put, { size }] = [store.put.bind(store), store.objects];
+    const error = new ArchiveError(code, "bucket b: no");
+    store.put = (path, bytes) =>
+      store.objects.size >= size ? Promise.reject(error) : put(path, bytes);
+    await archive.cluster.write(1);
+    await archive.pass(withinMs);
+    assert.equal((await archive.list()).home.manifests.length, 2);
+    assert.partialDeepStrictEqual(archiver.status(), { isRestorable: true, archivedRevision: 2 });
+  });
+}
+
+test("a full backup that doesn't fit leaves no parts behind", async () => {
+  const archive = await startSingle();
+  const archiver = archive.start(0, {}, 1000);
+  await archive.pass(20_000);
+  const full = new ArchiveError("ENOSPC", "/archive: no space left on device");
+  archive.onPut = (path) => (path.includes("/parts/") ? Promise.reject(full) : Promise.resolve());
+  await Promise.all([archiver.execute("full", 10_000), archive.pass(200_000)]);
+  const { directories } = await archive.store.list("11111111/parts");
+  assert.ok(directories.length <= 2, "the first backup, and at most the running one");
+});
+
+for (const kind of ["full", "parts", "log"]) {
+  test(`a bucket that loses new objects in ${kind}/ is reported, and not flooded`, async () => {
+    const archive = await startSingle();
+    let manifests = 0;
+    archive.onPut = async (path) => {
+      if (path.includes("/full/")) manifests += 1;
+      if (path.includes(`/${kind}/`)) await archive.store.delete(path);
+    };
+    const archiver = archive.start(0, { retentionMs: 0, fullBackupsMin: 1, graceMs: 0 }, 1000);
+    await archive.pass(300_000);
+    assert.ok(manifests <= 5, `${manifests} full backups`);
+    assert.equal(archiver.status()?.problems[0]?.code, "ARCHIVE_LISTING_INCOMPLETE");
+    assert.equal(archive.requests.delete, 0);
+    archive.onPut = () => Promise.resolve();
+    await archive.pass(300_000);
+    assert.deepEqual([archiver.status()?.problems, archiver.status()?.isRestorable], [[], true]);
+  });
+}

@@ -3,7 +3,7 @@ import type { SnapshotSource } from "../../replica/index.ts";
 import { nextChunk, sleep } from "../../shards/index.ts";
 import { type FullBackup, partPath } from "../names.ts";
 import { encode, partFormat } from "../objects.ts";
-import { ArchiveError } from "../ports.ts";
+import { ArchiveError, isFull } from "../ports.ts";
 import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
@@ -73,4 +73,13 @@ async function putPart(
       await sleep(runtime, attempt * RETRY_MS);
     }
   }
+}
+
+/** Frees the space of a backup that didn't fit, and whose manifest was never sent. */
+export async function discardParts(setup: Setup, id: string, error: unknown): Promise<void> {
+  if (!(error instanceof ArchiveError && isFull(error))) return;
+  const { store } = setup.destination;
+  const directory = `${setup.uploader.directory}/parts/${id}`;
+  for (const { name } of (await store.list(directory)).objects)
+    await store.delete(`${directory}/${name}`);
 }

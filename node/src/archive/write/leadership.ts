@@ -7,13 +7,21 @@ import type { ArchiveState } from "../../kv/index.ts";
 import { sleep, tolerate } from "../../shards/index.ts";
 import type { Catalog } from "../catalog.ts";
 import { lastTestOf } from "../markers.ts";
-import { createId, fullPath, type Marker } from "../names.ts";
+import { createId, type FullBackup, fullPath, type Marker } from "../names.ts";
 import { NO_BYTES } from "../objects.ts";
-import { ArchiveError } from "../ports.ts";
-import { expire, obsoletePaths, planRetention, type RetentionPlan } from "../retention.ts";
-import { uploadParts } from "./full-backup.ts";
+import { rangeAt } from "../periods.ts";
+import { ArchiveError, isFull } from "../ports.ts";
+import {
+  expire,
+  obsoletePaths,
+  planRetention,
+  type RetentionFacts,
+  type RetentionPlan,
+} from "../retention.ts";
+import { discardParts, uploadParts } from "./full-backup.ts";
 import { Inventory } from "./inventory.ts";
 import { LogArchiver } from "./log-archiver.ts";
+import { LostBackups } from "./lost-backups.ts";
 import { keysAfter, keysInUse } from "./needed-keys.ts";
 import { Neighbors } from "./neighbors.ts";
 import { type EnabledSetup, PROPOSAL_MS } from "./setup.ts";
@@ -31,6 +39,8 @@ export const POLL_MS = 20;
 /** These say nothing about the bucket. */
 const CLUSTER_ERRORS = ["NO_LEADER", "SHARD_UNAVAILABLE"];
 const CLOCK_ERROR_MS_MAX = 600_000;
+/** A bucket that can be listed, but has rejected uploads for this long, is treated as full. */
+const BLOCKED_MS_MAX = 600_000;
 /** After this time, a leader stops holding writes for a bucket that doesn't respond. */
 export const CHECK_MS_MAX = 3000;
 
@@ -57,7 +67,10 @@ export class Leadership {
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #log: LogArchiver;
   readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
+  readonly #lost: LostBackups;
   #hasEnded = false;
+  /** Why uploads failed at the last tick, and when a listing first succeeded despite that. */
+  #blocked: { readonly isFull: boolean; listedAtMs: number | null } | null = null;
   /** The log's size at the last tick, and its growth since the last upload began. */
   #logBytes = { size: 0, growth: 0 };
   #bytesSinceCheckpoint = 0;
@@ -80,6 +93,7 @@ export class Leadership {
     this.timeline = start.timeline.id;
     this.tenure = new Tenure(this.#setup, start);
     this.neighbors = new Neighbors(setup);
+    this.#lost = new LostBackups(setup);
     this.#beganAtMs = setup.runtime.monotonicMs();
     this.#log = new LogArchiver(this.#setup, start, {
       writer: this.tenure.writer,
@@ -166,6 +180,7 @@ export class Leadership {
     if (isVerified || hasFailed || runtime.monotonicMs() - this.#beganAtMs >= CHECK_MS_MAX)
       checkpoint.runAfter(isUrgent ? 0 : options.checkpointMs, () => this.#checkpoint(archive));
     if (!isVerified) return;
+    this.#noteBlocked(hasFailed);
     list.runAfter(runtime.monotonicMs() >= this.#scanDueAtMs ? 0 : options.checkpointMs, () =>
       this.#list(),
     );
@@ -200,7 +215,8 @@ export class Leadership {
       lastTest: lastTestOf(catalog?.markers ?? []),
       problems: (["log", "full", "list", "delete"] as const).flatMap((task) => {
         const { scheduleProblem } = this.#setup.destination;
-        const others = { log: null, full: scheduleProblem, list: fenceProblem, delete: null };
+        const list = this.#lost.problem ?? fenceProblem;
+        const others = { log: null, full: scheduleProblem, list, delete: null };
         const problem = this.#tasks[task].problem ?? others[task];
         return problem ? [{ task, code: problem.code, message: problem.message }] : [];
       }),
@@ -209,6 +225,30 @@ export class Leadership {
 
   #isFlushUploaded(): boolean {
     return this.#flushIndex !== null && this.#flushIndex <= this.#log.index;
+  }
+
+  /** Brings retention forward when uploads begin to fail, because it may free space. */
+  #noteBlocked(hasLogFailed: boolean): void {
+    const { log, full } = this.#tasks;
+    const hasNoSpace = [log, full].some(({ problem }) => problem !== null && isFull(problem));
+    if (!hasNoSpace && !hasLogFailed) this.#blocked = null;
+    else if (this.#blocked?.isFull !== hasNoSpace) {
+      this.#blocked = { isFull: hasNoSpace, listedAtMs: null };
+      this.#scanWithin(hasNoSpace ? 0 : BLOCKED_MS_MAX);
+    }
+  }
+
+  #scanWithin(delayMs: number): void {
+    this.#scanDueAtMs = Math.min(this.#scanDueAtMs, this.#setup.runtime.monotonicMs() + delayMs);
+  }
+
+  /** Call it after a listing. */
+  #isOutOfSpace(): boolean {
+    if (this.#blocked === null) return false;
+    const nowMs = this.#setup.runtime.monotonicMs();
+    this.#blocked.listedAtMs ??= nowMs;
+    this.#scanWithin(BLOCKED_MS_MAX);
+    return this.#blocked.isFull || nowMs - this.#blocked.listedAtMs >= BLOCKED_MS_MAX;
   }
 
   async #uploadLog(): Promise<void> {
@@ -261,8 +301,10 @@ export class Leadership {
     const { catalog, coverage } = this.inventory;
     if (catalog === null) return false;
     const { runtime, options } = this.#setup;
+    if (this.#full.requests > 0) return true;
+    if (this.#lost.isWaiting) return false;
     return (
-      this.#full.requests > 0 ||
+      (this.#lost.isLosing && this.#lost.unlisted === null) ||
       this.#tasks.full.problem !== null ||
       // The newest one is incomplete or damaged.
       (catalog.manifests.at(-1)?.index ?? 0) > (coverage.fulls.at(-1)?.index ?? 0) ||
@@ -278,22 +320,35 @@ export class Leadership {
     const { uploader, runtime, log } = this.#setup;
     const { requests } = this.#full;
     this.#full = { requests, bytes: 0, id: createId(runtime.wallMs(), () => runtime.random()) };
+    const full = await this.#prepareFull(archive).catch(async (error: unknown) => {
+      await discardParts(this.#setup, this.#full.id, error).catch(tolerate);
+      throw error;
+    });
+    const { index } = this.#log;
+    const isUploaded = rangeAt(this.inventory.coverage.ranges, index) !== undefined;
+    this.#checkLeader();
+    await uploader.put(fullPath(uploader.directory, full), NO_BYTES);
+    this.inventory.add({ fulls: [full] });
+    this.#lost.unlisted = { fullId: full.id, index: isUploaded ? index : null };
+    this.#full.requests -= requests;
+    this.#scanDueAtMs = 0;
+    this.#isCheckpointDue = true;
+    log.info({ revision: full.revision, bytes: full.bytes }, "archived a full backup");
+  }
+
+  /** Uploads everything that precedes the manifest. */
+  async #prepareFull(archive: ArchiveState): Promise<FullBackup> {
+    const { uploader, replica } = this.#setup;
     const full = await uploadParts(this.#setup, this.#full.id, (bytes) => {
       this.#full.bytes = bytes;
       this.#checkLeader();
     });
     if (this.inventory.coverage.fulls.length > 0) await uploader.renewKeys().catch(tolerate);
     // Commits every entry that was appended before the backup's time.
-    await this.#checkpoint(this.#setup.replica.status().state.settings.archive ?? archive);
+    await this.#checkpoint(replica.status().state.settings.archive ?? archive);
     // So that the backup is never ahead of the segments and the state samples.
     await this.#log.flush();
-    this.#checkLeader();
-    await uploader.put(fullPath(uploader.directory, full), NO_BYTES);
-    this.inventory.add({ fulls: [full] });
-    this.#full.requests -= requests;
-    this.#scanDueAtMs = 0;
-    this.#isCheckpointDue = true;
-    log.info({ revision: full.revision, bytes: full.bytes }, "archived a full backup");
+    return full;
   }
 
   #checkLeader(): void {
@@ -320,21 +375,33 @@ export class Leadership {
   }
 
   async #scan(): Promise<void> {
-    const { runtime, options, replica, uploader, destination } = this.#setup;
+    const { replica, uploader, destination } = this.#setup;
+    const expected = this.#lost.unlisted;
     // First, so that only the running backup can get a manifest that the listing misses.
     const { directories } = await destination.store.list(`${uploader.directory}/parts`);
     const partIds = directories.filter((id) => !this.#tasks.full.isRunning || id !== this.#full.id);
     const catalog = await this.inventory.scan();
+    this.#lost.check(catalog, expected);
     uploader.recheck();
     await replica.readBarrier(PROPOSAL_MS);
     this.#checkLeader();
     await this.tenure.check(catalog);
+    const isOutOfSpace = this.#isOutOfSpace();
+    if (this.#lost.isLosing) return;
+    const facts = { ...catalog, partIds, isHome: this.#setup.shard === 0 };
+    await this.#beginRetention({ ...facts, isFull: isOutOfSpace }).catch((error: unknown) => {
+      if (!(error instanceof ArchiveError && isFull(error))) throw error;
+      return this.#beginRetention({ ...facts, isFull: true });
+    });
+  }
+
+  async #beginRetention(catalog: RetentionFacts): Promise<void> {
+    const { runtime, options, destination } = this.#setup;
     const timeMs = runtime.wallMs();
-    const isHome = this.#setup.shard === 0;
-    const plan = planRetention({ ...catalog, partIds, isHome }, options, timeMs);
+    const plan = planRetention(catalog, options, timeMs);
     if (plan === null) return;
     this.inventory.remove(plan.expiring);
-    await expire(destination.store, catalog, { ...plan, timeMs });
+    if (!catalog.isFull) await expire(destination.store, catalog, { ...plan, timeMs });
     this.#oldestIndex = plan.oldestIndex;
     this.#retention = { catalog, plan };
   }

@@ -1,0 +1,55 @@
+/**
+ * Notices a bucket that accepts a full backup, and doesn't have it a moment later. Each such loss
+ * makes the next full backup due, so the leader would otherwise upload the store in a loop.
+ */
+import type { Catalog } from "../catalog.ts";
+import { incompleteListing } from "../checked-listings.ts";
+import { rangeAt } from "../periods.ts";
+import type { ArchiveError } from "../ports.ts";
+import type { ArchiverSetup } from "./setup.ts";
+
+/** What the next listing must have. */
+export interface Uploaded {
+  readonly fullId: string;
+  /** An entry in the last segment before the manifest; null after a gap. */
+  readonly index: number | null;
+}
+
+export class LostBackups {
+  /** Set from the second loss in a row. A single one may be someone's delete, and is repaired. */
+  problem: ArchiveError | null = null;
+  /** The last upload, until a listing that began after it has ended. */
+  unlisted: Uploaded | null = null;
+  readonly #setup: Pick<ArchiverSetup, "runtime" | "options">;
+  #count = 0;
+  #retryAtMs = 0;
+
+  constructor(setup: Pick<ArchiverSetup, "runtime" | "options">) {
+    this.#setup = setup;
+  }
+
+  /** Whether the last full backup was lost, so that no listing can be trusted for retention. */
+  get isLosing(): boolean {
+    return this.#count > 0;
+  }
+
+  /** Whether only a user's request may start a full backup. */
+  get isWaiting(): boolean {
+    return this.#setup.runtime.monotonicMs() < this.#retryAtMs;
+  }
+
+  /** @param expected `unlisted` as it was when the listing began */
+  check({ directory, fulls, markers, ranges }: Catalog, expected: Uploaded | null): void {
+    if (expected === null) return;
+    if (this.unlisted === expected) this.unlisted = null;
+    const { runtime, options } = this.#setup;
+    const { fullId, index } = expected;
+    const hasFull = [...fulls, ...markers].some(({ id }) => id === fullId);
+    const hasLog = index === null || rangeAt(ranges, index) !== undefined;
+    this.#count = hasFull && hasLog ? 0 : this.#count + 1;
+    const isRepeated = this.#count > 1;
+    const delayMs = Math.min(options.scanMs, options.checkpointMs * 2 ** (this.#count - 2));
+    this.problem = isRepeated ? incompleteListing(directory) : null;
+    this.#retryAtMs = isRepeated ? runtime.monotonicMs() + delayMs : 0;
+  }
+}
