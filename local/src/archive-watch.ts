@@ -41,8 +41,8 @@ export class ArchiveWatch {
   /** Call it after the signal has fired, and before the nodes stop. */
   async finish(): Promise<void> {
     const { client, print } = this.#parts;
-    await this.#watching;
-    print(await this.#flush().catch((error: unknown) => incomplete(messageOf(error))));
+    const flushed = this.#watching.then(() => this.#flush());
+    print(await flushed.catch((error: unknown) => incomplete(messageOf(error))));
     await client.close();
   }
 

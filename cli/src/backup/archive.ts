@@ -218,7 +218,10 @@ interface RestoreFlags extends SourceFlags {
 
 export async function restore(session: Session, words: Words, flags: RestoreFlags): Promise<void> {
   const url = archiveUrl(session, words);
-  const reader = readerFlags(session, flags);
+  const reader =
+    flags.plan === undefined
+      ? await ownReaderFlags(session, words, { ...flags, isForRestore: true })
+      : readerFlags(session, flags);
   if (flags.dryRun === true) {
     const plan = await runTool<RestorePlan>(session, ["plan", url], reader);
     const what = `${countOf(plan.shards, "shard")} of timeline ${plan.timeline}`;

@@ -51,8 +51,7 @@ export async function status(session: Session): Promise<void> {
   await session.printLine("");
   if (shards.every(({ isListed }) => isListed)) await printPeriods(session, periods);
   else await session.printLine("The restorable periods are unknown until the archive is listed.");
-  if (periods.length > 0 && shards.every(isUnchanged))
-    await session.printLine("Nothing has changed since then.");
+  if (isUnchanged(found)) await session.printLine("Nothing has changed since then.");
   const nextMs = Math.min(...shards.flatMap(({ nextFullMs }) => nextFullMs ?? []));
   await session.printLine("");
   await session.printFields([

@@ -30,11 +30,14 @@ const POLL_MS = 100;
 /** A leader whose clock is behind has to archive another entry. */
 const POLLS_PER_FLUSH = 20;
 
-/** Like `readerFlags`, but without `--timeline` it selects the cluster's own timeline. */
+/**
+ * Like `readerFlags`, but without `--timeline` it selects the cluster's own timeline.
+ * @param isForRestore if the cluster is stopped, a later timeline may have replaced its own
+ */
 export async function ownReaderFlags(
   session: Session,
   words: readonly string[],
-  flags: SourceFlags,
+  { isForRestore = false, ...flags }: SourceFlags & { readonly isForRestore?: boolean },
 ): Promise<ToolFlags> {
   const { env } = session.streams;
   const [url, record] = [archiveUrl(session, words), localRecord(session)];
@@ -53,7 +56,7 @@ export async function ownReaderFlags(
     (!isLocal || home.clusterId === record.clusterId);
   const target = targetOf(String(given["to"] ?? "latest"), "--to");
   const running = mayRun ? await askCluster(session, isMeant, target) : null;
-  if (!isLocal) return { ...given, "optional-own-timeline": running ?? undefined };
+  if (!isLocal || isForRestore) return { ...given, "optional-own-timeline": running ?? undefined };
   const isStopped = !isLocalRunning && flags.timeline === undefined;
   return { ...given, "own-timeline": running ?? recordedTimeline(record), "no-wait": isStopped };
 }

@@ -13,9 +13,13 @@ export function isArchiving({ isListed, isRestorable, problems }: ShardBackupSta
   );
 }
 
-/** Whether the end of the shard's last period is also its present state. */
-export function isUnchanged(shard: ShardBackupStatus): boolean {
-  return isArchiving(shard) && shard.lagMs === 0;
+/** Whether the end of the last period is also the present state, of a store or of one shard. */
+export function isUnchanged({
+  periods,
+  shards,
+}: Pick<BackupStatus, "periods" | "shards">): boolean {
+  const end = periods.at(-1)?.to.revision ?? -1;
+  return shards.every((shard) => isArchiving(shard) && shard.lagMs === 0 && shard.revision <= end);
 }
 
 /** After `flushBackup`: whether a new listing has shown that all shards reach this revision. */

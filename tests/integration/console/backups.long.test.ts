@@ -33,6 +33,9 @@ test(
     const before = await backups.count();
     await page.getByRole("button", { name: "Back up now" }).click();
     await backups.nth(before).waitFor();
+    // An idle store is restorable up to the present.
+    await page.getByRole("cell", { name: "Now", exact: true }).waitFor();
+    await page.getByTitle(/^Not archived yet: /).waitFor({ state: "detached" });
     await keepShot(page, "backups");
   }),
 );
@@ -58,6 +61,7 @@ test(
     await page.route("**/v1/backup", (route) => route.fulfill({ json }));
     await page.getByText("Deletes fail with AccessDenied (shard 1)").waitFor();
     assert.equal(await page.getByTitle(/^Gap: /).count(), 3);
+    assert.equal(await page.getByTitle(/^Not archived yet: /).count(), 3);
     assert.ok(await page.getByRole("button", { name: "Backing up…" }).isDisabled());
     for (const size of [desktop, { width: 768, height: 1024 }, { ...phone, height: 1600 }]) {
       await page.setViewportSize(size);

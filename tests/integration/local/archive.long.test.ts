@@ -189,6 +189,7 @@ for (const shards of ["1", "3"]) {
       await outputOf(primary, "backup restore-prefix --all --to 0s"),
       /same value +1201/,
     );
+    assert.match(await outputOf(primary, "backup restore --dry-run --to 0s"), new RegExp(timeline));
     const before = await contentsOf(client);
     await primary.interrupt();
     await assertListed();

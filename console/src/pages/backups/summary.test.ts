@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isUnchanged } from "@kvcluster/client/health";
 import type { ShardBackupStatus } from "@kvcluster/protocol";
 import { sampleBackupStatus } from "../../../../node/testing/archive/sample-status.ts";
-import { findBackupProblems, isTestOutdated, summarize, tailOf } from "./summary.ts";
+import { findBackupProblems, isTestOutdated, summarize } from "./summary.ts";
 
 const nowMs = new Date(2026, 0, 10, 12).getTime();
 const healthy = sampleBackupStatus(nowMs);
@@ -52,11 +53,12 @@ test("the summary doesn't promise the present during a lag, or while listings fa
 });
 
 test("the time after the last period is restorable only if no shard has a backlog", () => {
-  const idle = { ...healthy, lagMs: 0 };
+  const idle = { ...healthy, lagMs: 0, revision: healthy.archivedRevision };
+  const { periods, revision } = healthy;
   const problems = [{ task: "log", code: "AccessDenied", message: "" }] as const;
-  assert.equal(tailOf([idle, idle]), "unchanged");
-  for (const change of [{ lagMs: 1 }, { isRestorable: false }, { isListed: false }, { problems }])
-    assert.equal(tailOf([idle, { ...idle, ...change }]), "pending");
+  assert.ok(isUnchanged({ periods, shards: [idle, idle] }));
+  for (const change of [{ lagMs: 1 }, { revision }, { isRestorable: false }, { problems }])
+    assert.ok(!isUnchanged({ periods, shards: [idle, { ...idle, ...change }] }));
 });
 
 test("a restore test is outdated after eight days, and after a gap", () => {

@@ -1,5 +1,5 @@
 /** Judges the state of backups. Pure. */
-import { type Finding, isUnchanged } from "@kvcluster/client/health";
+import type { Finding } from "@kvcluster/client/health";
 import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import { formatDateTime } from "../../components/formats.ts";
 
@@ -129,11 +129,6 @@ export function summarize(
     ? `Restorable only until ${formatDateTime(last.to.timeMs)}`
     : `Restorable to any moment since ${formatDateTime(last.from.timeMs)}`;
   return { tone: worst === undefined ? "ok" : "warn", sentence };
-}
-
-/** What is known about the time after the last period of a shard, or of all shards. */
-export function tailOf(shards: readonly ShardBackupStatus[]): "unchanged" | "pending" {
-  return shards.every(isUnchanged) ? "unchanged" : "pending";
 }
 
 /** Whether a test says little about the present backups: it's old, or from before a gap. */

@@ -1,4 +1,5 @@
 /** The restorable periods, and what each shard's leader reports. */
+import { isUnchanged } from "@kvcluster/client/health";
 import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import {
@@ -8,7 +9,7 @@ import {
   formatDuration,
 } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
-import { isTestOutdated, tailOf } from "./summary.ts";
+import { isTestOutdated } from "./summary.ts";
 
 type Row = Readonly<Record<string, JSX.Element | string>>;
 
@@ -46,7 +47,7 @@ export function Periods({ status: { periods, shards } }: { status: BackupStatus 
     const next = periods[at + 1];
     return {
       From: formatDateTime(from.timeMs),
-      To: !next && tailOf(shards) === "unchanged" ? "Now" : formatDateTime(to.timeMs),
+      To: !next && isUnchanged({ periods, shards }) ? "Now" : formatDateTime(to.timeMs),
       Revisions: `${formatCount(from.revision)} to ${formatCount(to.revision)}`,
       "Gap after it": next ? formatDuration(Math.max(0, next.from.timeMs - to.timeMs)) : "–",
     };

@@ -1,8 +1,8 @@
 /** The restorable periods on a time axis. The tables below it have the same facts as text. */
+import { isUnchanged } from "@kvcluster/client/health";
 import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { formatBytes, formatDateTime } from "../../components/formats.ts";
-import { tailOf } from "./summary.ts";
 
 interface Mark {
   readonly kind: "period" | "gap" | "pending" | "full" | "passed" | "failed";
@@ -29,7 +29,7 @@ function periodMarks(
     const nextMs = periods[at + 1]?.from.timeMs;
     if (nextMs !== undefined) return [period, { kind: "gap", fromMs: to.timeMs, toMs: nextMs }];
     const toMs = Math.max(nowMs, to.timeMs);
-    if (tailOf(shards) === "unchanged") return [{ ...period, toMs }];
+    if (isUnchanged({ periods, shards })) return [{ ...period, toMs }];
     return [period, { kind: "pending", fromMs: to.timeMs, toMs }];
   });
 }

@@ -95,7 +95,7 @@ function parentStateOf(observed: Observed, restore: ArchiveRestore): RestoreStat
   }
   const obstacle = whyShardVolumesBlock(observed);
   if (obstacle !== null) return { type: "blocked", why: obstacle };
-  return mode === "Follow" ? following(observed) : restoring(observed, restore, plan);
+  return mode === "Follow" ? following(observed, restore) : restoring(observed, restore, plan);
 }
 
 function shardStateOf(observed: Observed, restore: ArchiveRestore): RestoreState {
@@ -105,7 +105,7 @@ function shardStateOf(observed: Observed, restore: ArchiveRestore): RestoreState
   if (clusterId !== undefined && mode === "Restore" && plan !== undefined && isIncluded) {
     return restoring(observed, restore, plan);
   }
-  if (restore.follow && restore.promote === undefined) return following(observed);
+  if (restore.follow && restore.promote === undefined) return following(observed, restore);
   const why = "waiting for shard 0 to be restored";
   return { type: "running", why, work: { isFollowing: restore.follow } };
 }
@@ -132,11 +132,16 @@ function restoring(observed: Observed, { follow }: ArchiveRestore, plan: string)
   return { ...state, work: { plan, isFollowing: follow } };
 }
 
-function following({ cluster, restorePod, shards = [] }: Observed): RestoreState {
+function following(
+  { cluster, restorePod, shards = [] }: Observed,
+  restore: ArchiveRestore,
+): RestoreState {
   const { name } = cluster.metadata;
   const work = { isFollowing: true };
   if (restorePod?.isReady !== true || restorePod.isLeaving) {
-    const task = "hasn't caught up with the archive (see its log)";
+    // A follower waits out its errors, so the operator doesn't see them.
+    const key = keyAdvice(cluster, restore, "ARCHIVE_KEY_MISSING");
+    const task = `hasn't caught up with the archive (see its log; for ARCHIVE_KEY_MISSING, ${key})`;
     return { ...describePod(cluster, restorePod, { name: restorePodName(name), task }), work };
   }
   const count = Math.min(cluster.status?.restore?.shards ?? 1, cluster.spec.sharding?.shards ?? 1);

@@ -45,6 +45,7 @@ test("any shard's problem shows in Archiving and Restorable, and in no other con
     [{ lagMs: 90_000 }, /^False Lagging/, /^True .*latest writes may be missing/],
     [failing("list"), /^False UploadsFailing/, /^Unknown .*AccessDenied/],
     [{ lastTest: { ...lastTest, error: "DAMAGED" } }, /^True/, /^False TestFailed: .*DAMAGED/],
+    [{ lastTest: { ...lastTest, error: "ARCHIVE_KEY_MISSING" } }, /^True/, /Secret \S+-keyring/],
     [{ hasKeyRecovery: false }, /^True/, /^True NoKeyRecovery/],
     [{ isEnabled: false, isListed: false }, /^False Starting/, /^Unknown/],
     [{ logShare: 0.5 }, /^False Lagging/, /^True/],

@@ -7,7 +7,7 @@ import type { BackupProblem, BackupStatus, RestorablePeriod } from "@kvcluster/p
 import { backupLimits } from "../../api/backup-schema.ts";
 import type { ArchiveStatus, Condition, KVClusterStatus } from "../../api/types.ts";
 import { testAgeDaysMax } from "../../desired/archive/test-schedule.ts";
-import { isShard } from "../../store.ts";
+import { isShard, namesOf } from "../../store.ts";
 import { durationMs, formatTime, parseTime } from "../../time.ts";
 import type { EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
@@ -178,7 +178,12 @@ function findRestorable(facts: Facts): Finding<RestorableReason> {
   const test = lastTestOf(backup);
   if (test?.error !== undefined) {
     const message = `the restore test of ${test.time} failed with ${test.error}`;
-    return { status: "False", reason: "TestFailed", message };
+    const ring = namesOf(facts.cluster).keyRingSecret;
+    const advice =
+      test.error === "ARCHIVE_KEY_MISSING"
+        ? `: put the key that its log names back into the Secret ${ring}`
+        : "";
+    return { status: "False", reason: "TestFailed", message: `${message}${advice}` };
   }
   const listing = quote(facts, "Restorable", ["list"]);
   if (listing !== null) return { ...notReported(facts), message: listing };
