@@ -179,7 +179,7 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "admin.startFullBackup": onlyOptions,
   "admin.flushBackup": onlyOptions,
   "admin.demoteCluster": onlyOptions,
-  "admin.promoteCluster": onlyOptions,
+  "admin.promoteCluster": [...onlyOptions, [{ force: flag }]],
   "admin.configureShards": [[slot("body", {}), options]],
   "admin.recoverShards": [[slot("body", {}), options]],
   "admin.moveRange": [[slot("body", {}), options]],

@@ -27,6 +27,7 @@ import {
   callOptionsOf,
   check,
   durationRule,
+  flagRule,
   objectRule,
   textRule,
 } from "./argument-checks.ts";
@@ -426,8 +427,8 @@ export class ClusterAdmin {
   async promoteCluster(
     options: CallOptions & { readonly force?: boolean } = {},
   ): Promise<BackupStatus> {
-    const { force = false, ...call } = options;
-    const path = `/v1/backup/promote${force ? "?force=true" : ""}`;
+    const call = callOptionsOf(options, { force: flagRule });
+    const path = `/v1/backup/promote${options.force ? "?force=true" : ""}`;
     return decodeBackupStatus(await this.#post(path, null, call));
   }
 

@@ -27,7 +27,10 @@ function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & Leader
   };
   const empty = { timelines: [], markers: [], lastSegment: undefined, lastIndex: 0 };
   const position = { archive, appliedIndex: 20, revision: 20, isDemoted: false, nowMs: NOW_MS };
-  return decide({ ...empty, isFenced: false, ...tail }, { type: "leader", ...position, ...change });
+  return decide(
+    { ...empty, isFenced: false, isBranchFenced: false, ...tail },
+    { type: "leader", ...position, ...change },
+  );
 }
 
 function outcomeOf(decision: { readonly type: string; readonly error?: ArchiveError }): string {
@@ -87,13 +90,25 @@ test("a leader branches from another history, even if its own log is longer", ()
     assert.partialDeepStrictEqual(decideLeader(tail), { type: "branch", firstRevision: CLOCK });
 });
 
-test("an outdated copy of a demoted or replaced primary stays read-only, and doesn't branch", () => {
+test("an outdated copy of a demoted or replaced primary doesn't branch", () => {
   const lastSegment = { ...segmentOf(1, 11), demotedAt: 11 };
   assert.deepEqual(decideLeader({ lastSegment }), { type: "demote", isReplaced: false });
   assert.equal(outcomeOf(decideLeader({ lastSegment }, { isDemoted: true })), "TIMELINE_DEMOTED");
   const fenced = { lastSegment, isFenced: true };
   assert.deepEqual(decideLeader(fenced), { type: "demote", isReplaced: true });
   assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
+});
+
+test("a second rollback to one disk doesn't escape the first branch's fence", async () => {
+  const outdated = { lastSegment: segmentOf(1, 11), isBranchFenced: true };
+  assert.deepEqual(decideLeader(outdated), { type: "demote", isReplaced: true });
+  assert.equal(decideLeader({ isBranchFenced: true }).type, "continue");
+  const { store } = begin(new MemoryStore(), ["a", 1]);
+  const first = begin(store, ["b", 20], { parent: "a", origin: "branch" });
+  begin(store, ["c", 40], { parent: "a", origin: "branch" });
+  assert.partialDeepStrictEqual(await decideRestore(store), { type: "branch", store: { id: "c" } });
+  first.mark(FENCE);
+  assert.equal((await decideRestore(store)).type, "demote");
 });
 
 test("a cluster that was restored below another timeline's revisions advances past them", () => {
@@ -145,7 +160,7 @@ test("the old site doesn't resume the new primary's timeline in a shared archive
   assert.equal(await resume(["store", "store"], "store"), "branch");
 });
 
-test("a planned promotion doesn't trust a demotion that ends before its fence", async () => {
+test("a planned promotion notices a demotion that ends before its fence", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]);
   await assert.rejects(promoteAs(archive, "west"), /waiting for `kv demote`/);
   archive.log(11, 11, { demotedAt: 11 });
@@ -165,7 +180,7 @@ test("a promotion that can't fence the primary never claims that nothing was los
   });
 });
 
-test("two standbys that are promoted at once both give up, and then one can succeed", async () => {
+test("two standbys that are promoted at once both give up, and one can retry", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
   const replaced = { code: "TIMELINE_REPLACED" };
   await Promise.all(
@@ -182,7 +197,7 @@ test("a demotion proves nothing once the primary has continued in another timeli
   await assert.rejects(promoteAs(archive, "west", { timeline: "a" }), /continued as timeline b/);
 });
 
-test("a recovery prefers the archive if it would win an election against the survivor", async () => {
+test("a recovery prefers the archive if it would win an election", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 12, { term: 2 });
   const recover = async (lastTerm: number, lastIndex: number) => {
     const survivor = { clusterId: "a", timeline: "a", lastTerm, lastIndex, revision: 1 };

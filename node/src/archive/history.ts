@@ -52,6 +52,8 @@ export interface Tail {
   readonly lastIndex: number;
   /** Whether an authentic fence binds the timeline. */
   readonly isFenced: boolean;
+  /** Whether one would bind a branch of it. */
+  readonly isBranchFenced: boolean;
 }
 
 /** A running shard's leader. Its state must be read after the tail was listed. */
@@ -164,11 +166,12 @@ export function decide(contents: Tail | History, position: Position): Decision {
 
 function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   const { archive, revision, nowMs } = position;
-  const { timelines, lastSegment, isFenced } = tail;
+  const { timelines, lastSegment } = tail;
+  const reason = findDivergence(tail, position);
+  const isFenced = tail.isFenced || (reason !== null && tail.isBranchFenced);
   if (isFenced && !archive.isReplaced) return { type: "demote", isReplaced: true };
   const others = timelines.filter(({ id }) => id !== archive.timeline.id);
   const firsts = others.map(({ firstRevision }) => firstRevision);
-  const reason = findDivergence(tail, position);
   if (reason === null) {
     const isNew = archive.writers.length === 0 && archive.timeline.origin !== "blank";
     const isBehind = isNew && highestOf(firsts, nowMs) >= revision;
@@ -248,13 +251,34 @@ function lineageOf<T extends Timeline>(
   return lineage;
 }
 
-/** The earlier timelines whose fences bind this one. */
-export function boundAncestorsOf<T extends Timeline>(all: readonly T[], timeline: T): readonly T[] {
-  return lineageOf(all, timeline, isBound).slice(1);
+/**
+ * The earlier timelines of the same primary, whose fences bind this one. For a branch, they include
+ * those that the primary went through after the moment that its disk was rolled back to.
+ */
+export function predecessorsOf<T extends Timeline>(all: readonly T[], timeline: Timeline): T[] {
+  const lineage = lineageOf<Timeline>(all, timeline, isBound);
+  const isSameDisk = ({ origin }: Timeline): boolean =>
+    origin === "branch" || origin === "recovery";
+  const isSkipped = (one: T): boolean => {
+    const ancestors = lineageOf(all, one, isSameDisk).slice(1);
+    return lineage.some(
+      ({ origin, parent, beganAtMs }) =>
+        origin === "branch" &&
+        one.beganAtMs < beganAtMs &&
+        ancestors.some(({ id }) => id === parent),
+    );
+  };
+  return all.filter((one) => one.id !== timeline.id && (lineage.includes(one) || isSkipped(one)));
+}
+
+/** The timeline that a cluster would begin if it branched now. */
+export function branchOf(timeline: Timeline): Timeline {
+  const beganAtMs = Number.MAX_SAFE_INTEGER;
+  return { ...timeline, id: "", parent: timeline.id, origin: "branch", beganAtMs };
 }
 
 function fencesOver(history: History, store: StoreCatalog): readonly Marker[] {
-  const homes = boundAncestorsOf(history, store).map(({ home }) => home);
+  const homes = predecessorsOf(history, store).map(({ home }) => home);
   return [...store.shards, ...homes].flatMap(({ markers }) => fencesOf(markers));
 }
 
@@ -324,7 +348,7 @@ function decidePromotion(history: History, position: PromotionPosition): Promoti
   const { timeline, standby, isForced, nowMs } = position;
   const store = chooseTimeline(history, timeline, LATEST);
   // The same primary may have gone on in another timeline.
-  const successors = history.filter((one) => boundAncestorsOf(history, one).includes(store));
+  const successors = history.filter((one) => predecessorsOf(history, one).includes(store));
   const fences = [store, ...successors].flatMap((one) => fencesOver(history, one));
   if (fences.some(({ id }) => id !== standby))
     throw takenOver(describeTimeline(store), "Follow the new primary instead");
@@ -414,7 +438,8 @@ export function chooseTimeline(
       (found, one) => (one.id === found ? one.parent : found),
       child.parent,
     );
-    return origin === parent.id && hasReplaced(child, parent);
+    const follows = origin === parent.id || predecessorsOf(all, child).includes(parent);
+    return follows && hasReplaced(child, parent);
   });
   if (!isChain || (chain.length > 1 && newest.periods.length === 0)) throw ambiguous(chain);
   const found = chain.findLast(({ periods }) => periods.some((one) => includes(one, target)));

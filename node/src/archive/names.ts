@@ -85,7 +85,7 @@ export interface Subject {
 /** The ID in an `expired` marker for the segments between its index and the next full backup. */
 export const LOG_ID = "log";
 
-/** Short enough for one file name to list all shards. @param id of a timeline or of a shard's part */
+/** Of a timeline, or of a shard's part of it. Short enough for one name to list all shards. */
 export function directoryOf(id: string): string {
   return id.slice(-8);
 }

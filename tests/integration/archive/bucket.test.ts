@@ -74,10 +74,10 @@ scenario(
         async () => (await manifests()).length === 2,
       );
       // A pass deletes the markers last.
-      await eventually(
-        "the pass ends",
-        async () => (await store.list(`${clusterId.slice(-8)}/markers`)).objects.length === 1,
-      );
+      await eventually("the pass ends", async () => {
+        const { objects } = await store.list(`${clusterId.slice(-8)}/markers`);
+        return objects.filter(({ name }) => !/^(claimed|confirmed)-/.test(name)).length === 1;
+      });
       const periods = (await archive.list())[0]?.periods ?? [];
       assert.equal(periods[0]?.from.revision, 3);
       for (const { from, to } of periods)

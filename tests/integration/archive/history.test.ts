@@ -4,6 +4,7 @@ import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
 import type { TestNode } from "../harness/node.test-kit.ts";
+import { eventually } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 import {
   archived,
@@ -16,6 +17,12 @@ import {
 
 const DEMOTED = { code: "DEMOTED" };
 
+/** Doesn't wait for readiness, so that the next write arrives as early as possible. */
+async function startListening(node: TestNode): Promise<void> {
+  node.start();
+  await eventually("it listens", () => fetch(`${node.clientAddress}/livez`));
+}
+
 /** Copies the disks of stopped nodes. @returns a function that stops them and puts those back */
 async function snapshotDisks(
   archive: TestArchive,
@@ -25,7 +32,7 @@ async function snapshotDisks(
   const whileStopped = async (change: (node: TestNode) => void): Promise<void> => {
     await Promise.all(nodes.map((node) => node.kill()));
     for (const node of nodes) change(node);
-    for (const node of nodes) node.start();
+    for (const node of nodes) await startListening(node);
   };
   await whileStopped((node) => cpSync(node.dataDir, copyOf(node), { recursive: true }));
   return () =>
@@ -54,7 +61,7 @@ scenario("a rolled-back disk begins a new timeline, unless it was replaced", asy
 
   await site.node.kill();
   await archive.run("plan", "--promote", "forced");
-  site.node.start();
+  await startListening(site.node);
   await assert.rejects(site.client.put("late", ""), DEMOTED);
   await assert.rejects(site.client.admin.promoteCluster({ force: true }), /has taken over/);
   await assert.rejects(archive.run("plan", "--allow-empty"), /TIMELINE_REPLACED/);
@@ -75,6 +82,7 @@ scenario("all shards leave a timeline if one shard's disk was rolled back", asyn
   const site = new Site(store.shard(0));
   await site.save("b/old");
   const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
+  await eventually("shard 1 is back", () => site.client.get("b/old"));
   const lost = await site.save("b/order");
   await rollBack();
   await statusWhen(site.client, "it branches", ({ parent }) => parent?.origin === "branch");

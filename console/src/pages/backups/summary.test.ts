@@ -67,3 +67,19 @@ test("a restore test is outdated after eight days, and after a gap", () => {
   assert.equal(isTestOutdated(healthy, nowMs + 8 * 86_400_000), true);
   assert.equal(isTestOutdated({ ...healthy, lastTest: beforeGap }, nowMs), true);
 });
+
+test("a takeover, a recent branch and a second cluster in the archive are shown", () => {
+  assert.equal(judge({ demotedAt: 1, demotion: "replaced" })[1], "A standby has taken over");
+  const status = {
+    ...{ timeline: "b", periods: [], shards: [healthy] },
+    parent: { timeline: "a", origin: "branch" as const, revision: 7, timeMs: nowMs },
+    otherTimelines: [{ timeline: "c", namespace: "staging", name: "drill" }],
+  };
+  assert.deepEqual(
+    findBackupProblems(status, nowMs).map(({ message }) => message),
+    [
+      "The store has started from a rolled-back or cloned disk",
+      "Another cluster writes timeline c (staging/drill)",
+    ],
+  );
+});

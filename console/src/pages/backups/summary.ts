@@ -1,6 +1,11 @@
 /** Judges the state of backups. Pure. */
 import type { Finding } from "@kvcluster/client/health";
-import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
+import {
+  type BackupProblem,
+  type BackupStatus,
+  describeTimeline,
+  type ShardBackupStatus,
+} from "@kvcluster/protocol";
 import { formatDateTime } from "../../components/formats.ts";
 
 /** As in the alerts. */
@@ -9,6 +14,7 @@ const LAG_MS_MAX = 300_000;
 const RECENT_MS = 60_000;
 /** The default schedule is weekly. */
 const TEST_AGE_MS_MAX = 8 * 86_400_000;
+const BRANCH_AGE_MS_MAX = 7 * 86_400_000;
 const FULL_DELAY_MS_MAX = 7_200_000;
 
 interface Rule extends Finding {
@@ -59,7 +65,14 @@ const RULES: readonly Rule[] = [
     remedy: "Check for failing uploads and frequent leader changes.",
   },
   {
-    applies: ({ demotedAt }) => demotedAt !== null,
+    applies: ({ demotion }) => demotion === "replaced",
+    severity: "warning",
+    message: "A standby has taken over",
+    impact: "This store stays read-only, and lacks the new primary’s writes.",
+    remedy: "Send clients to the new primary, and stop this store.",
+  },
+  {
+    applies: ({ demotedAt, demotion }) => demotedAt !== null && demotion !== "replaced",
     severity: "warning",
     message: "The store is demoted",
     impact: "It rejects writes with DEMOTED, so that a standby can take over.",
@@ -91,8 +104,29 @@ function findingOf({ task, code, message }: BackupProblem): Finding {
   };
 }
 
+function findingsOfHistory({ parent, otherTimelines }: BackupStatus, nowMs: number): Finding[] {
+  const shared = otherTimelines.map(
+    (other): Finding => ({
+      severity: "warning",
+      message: `Another cluster writes ${describeTimeline({ ...other, id: other.timeline })}`,
+      impact: "It uses the same archive, so a restore has to name its timeline.",
+      remedy: "Give each store its own prefix.",
+    }),
+  );
+  if (parent?.origin !== "branch" || nowMs - parent.timeMs > BRANCH_AGE_MS_MAX) return shared;
+  const branch: Finding = {
+    severity: "warning",
+    message: "The store has started from a rolled-back or cloned disk",
+    impact: `It lacks the writes of timeline ${parent.timeline} after revision ${parent.revision}.`,
+    remedy: "They can still be restored. Check whether you need them.",
+    command: `kv backup changes --timeline ${parent.timeline} --from ${parent.revision}`,
+  };
+  return [branch, ...shared];
+}
+
 /** The most severe come first. A problem of several shards is listed once. */
-export function findBackupProblems({ shards }: BackupStatus, nowMs: number): readonly Finding[] {
+export function findBackupProblems(status: BackupStatus, nowMs: number): readonly Finding[] {
+  const { shards } = status;
   const isOff = shards.every(({ isEnabled }) => !isEnabled);
   const found = new Map<string, { finding: Finding; numbers: number[] }>();
   for (const shard of shards) {
@@ -106,7 +140,9 @@ export function findBackupProblems({ shards }: BackupStatus, nowMs: number): rea
     if (numbers.length === shards.length) return finding;
     const where = `${numbers.length === 1 ? "shard" : "shards"} ${numbers.join(", ")}`;
     return { ...finding, message: `${finding.message} (${where})` };
-  }).sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
+  })
+    .concat(findingsOfHistory(status, nowMs))
+    .sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
 }
 
 export function summarize(

@@ -110,8 +110,9 @@ export class Archiver {
   }
 
   start(): void {
-    if (this.#setup.destination !== null)
-      this.#stopTicks = this.#setup.runtime.every(TICK_MS, () => this.#tick());
+    const { destination, runtime, replica } = this.#setup;
+    if (destination !== null || replica.status().state.settings.archive !== undefined)
+      this.#stopTicks = runtime.every(TICK_MS, () => this.#tick());
   }
 
   /** For a shutdown, in which all other members may be stopping too. */
@@ -233,7 +234,7 @@ export class Archiver {
     const nowMs = runtime.monotonicMs();
     const { archive } = state.settings;
     const { term, timeline } = this.#leadership ?? {};
-    this.hold.isHolding();
+    const isHolding = this.hold.isHolding();
     if (
       this.#leadership &&
       !(isLeader && term === raft.term && timeline === archive?.timeline.id)
@@ -243,6 +244,7 @@ export class Archiver {
       this.#leadership = null;
     }
     if (nowMs - (this.#former?.endedAtMs ?? nowMs) > HANDOVER_MS) this.#former = null;
+    if (isLeader && destination === null && archive) this.#releaseHolds(archive, raft.term);
     if (!isLeader || destination === null || keys.problem() !== "") return;
     if (archive?.clusterId !== clusterId) {
       this.#beginning.runAfter(0, () => beginTimeline(this.#setup, raft.term));
@@ -251,7 +253,16 @@ export class Archiver {
     this.#leadership ??= new Leadership({ ...this.#setup, destination }, archive, () =>
       this.#onGap(),
     );
-    this.#leadership.tick(archive);
+    this.#leadership.tick(archive, isHolding);
+  }
+
+  /** While backups are being turned on again, the other members mustn't wait for this leader. */
+  #releaseHolds(archive: ArchiveState, term: number): void {
+    if (archive.checkedTerm === term) return;
+    const { index, revision, timeMs, keys, inheritedKeys, timeline } = archive;
+    const progress = { index, revision, timeMs, keys, inheritedKeys };
+    const step = { type: "checkpoint", term, timeline: timeline.id, progress } as const;
+    this.#beginning.runAfter(0, () => propose(this.#setup, step));
   }
 
   #onGap(): void {

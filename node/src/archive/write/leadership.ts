@@ -41,8 +41,6 @@ const CLUSTER_ERRORS = ["NO_LEADER", "SHARD_UNAVAILABLE"];
 const CLOCK_ERROR_MS_MAX = 600_000;
 /** A bucket that can be listed, but has rejected uploads for this long, is treated as full. */
 const BLOCKED_MS_MAX = 600_000;
-/** After this time, a leader stops holding writes for a bucket that doesn't respond. */
-export const CHECK_MS_MAX = 3000;
 
 /** The fields of a status that only an archiving leader knows. */
 export type LeadershipStatus = Omit<
@@ -63,7 +61,6 @@ export class Leadership {
   readonly inventory: Inventory;
   readonly tenure: Tenure;
   readonly neighbors: Neighbors;
-  readonly #beganAtMs: number;
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #log: LogArchiver;
   readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
@@ -94,7 +91,6 @@ export class Leadership {
     this.tenure = new Tenure(this.#setup, start);
     this.neighbors = new Neighbors(setup);
     this.#lost = new LostBackups(setup);
-    this.#beganAtMs = setup.runtime.monotonicMs();
     this.#log = new LogArchiver(this.#setup, start, {
       writer: this.tenure.writer,
       verify: () => this.tenure.check("markers"),
@@ -148,7 +144,8 @@ export class Leadership {
     await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
 
-  tick(archive: ArchiveState): void {
+  /** @param isHolding whether this node still holds its first writes */
+  tick(archive: ArchiveState, isHolding: boolean): void {
     const { options, storage, runtime, replica } = this.#setup;
     const { log, full, list, checkpoint } = this.#tasks;
     this.#log.lagMs();
@@ -177,7 +174,7 @@ export class Leadership {
     const isUrgent = hasNewKey || isLarge || this.#isCheckpointDue;
     // The first checkpoint releases the writes that the members hold (write-hold.ts).
     const hasFailed = log.problem !== null && !CLUSTER_ERRORS.includes(log.problem.code);
-    if (isVerified || hasFailed || runtime.monotonicMs() - this.#beganAtMs >= CHECK_MS_MAX)
+    if (isVerified || hasFailed || !isHolding)
       checkpoint.runAfter(isUrgent ? 0 : options.checkpointMs, () => this.#checkpoint(archive));
     if (!isVerified) return;
     this.#noteBlocked(hasFailed);
@@ -366,7 +363,6 @@ export class Leadership {
       JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));
     if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
       this.#scanDueAtMs = runtime.monotonicMs() + options.scanMs;
-      neighbors.forget();
       const flushed = this.#isFlushUploaded() ? this.#flushIndex : null;
       await this.#scan();
       if (this.#flushIndex === flushed) this.#flushIndex = null;

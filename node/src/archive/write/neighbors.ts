@@ -12,21 +12,20 @@ export class Neighbors {
   /** They accept writes, and were archived recently and after this cluster's timeline began. */
   active: readonly NamedTimeline[] = [];
   readonly #setup: EnabledSetup;
+  /** Each update checks only the one that was checked least recently. */
   readonly #silent = new Set<string>();
 
   constructor(setup: EnabledSetup) {
     this.#setup = setup;
   }
 
-  /** Makes the next `update` check all timelines again. */
-  forget(): void {
-    this.#silent.clear();
-  }
-
   async update(timelines: readonly NamedTimeline[]): Promise<void> {
     const { destination, replica, runtime, options, log } = this.#setup;
     const { id: ownId, beganAtMs = 0 } = replica.status().state.settings.archive?.timeline ?? {};
-    const recentMs = runtime.wallMs() - SILENT_CHECKPOINTS_MAX * options.checkpointMs;
+    const periodMs = Math.max(options.checkpointMs, options.intervalMs);
+    const recentMs = runtime.wallMs() - SILENT_CHECKPOINTS_MAX * periodMs;
+    const [stalest = ""] = this.#silent;
+    this.#silent.delete(stalest);
     const active: NamedTimeline[] = [];
     for (const timeline of timelines.slice(-CHECKED_MAX)) {
       const { id, name, namespace } = timeline;

@@ -8,7 +8,7 @@
 import type { ArchiveState, ArchiveStep, Timeline } from "../../kv/index.ts";
 import { codeOf } from "../../shards/index.ts";
 import { type Catalog, findLastSegment, lastIndexOf, listMarkers } from "../catalog.ts";
-import { boundAncestorsOf, decide, revisionAbove, type Tail } from "../history.ts";
+import { branchOf, decide, predecessorsOf, revisionAbove, type Tail } from "../history.ts";
 import { fencesOf } from "../markers.ts";
 import {
   createId,
@@ -25,7 +25,7 @@ import { listTimelines } from "../read/timelines.ts";
 import { type ArchiverSetup, type EnabledSetup, type HomeTimeline, PROPOSAL_MS } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
-/** Each may cost two downloads. */
+/** A check reads at most this many fences, and the markers of this many timelines. */
 const FENCES_MAX = 16;
 
 export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<unknown> {
@@ -199,17 +199,26 @@ export class Tenure {
       depth !== "markers" && depth !== "lineage"
         ? await findLastSegment(store, { directory, markers }, this.#archive)
         : undefined;
-    let isFenced = await this.#hasFence(directory, markers);
-    const ancestors = hasLineage
-      ? boundAncestorsOf<Timeline>(timelines, this.#archive.timeline)
-      : [];
-    for (const ancestor of ancestors.map(({ id }) => directoryOf(id)))
-      isFenced ||= await this.#hasFence(ancestor, await listMarkers(store, ancestor));
+    const { timeline } = this.#archive;
+    const own = hasLineage ? predecessorsOf(timelines, timeline) : [];
+    const later = hasLineage ? predecessorsOf(timelines, branchOf(timeline)) : [];
+    const isFenced = (await this.#hasFence(directory, markers)) || (await this.#isAnyFenced(own));
+    const isBranchFenced = await this.#isAnyFenced(
+      later.filter((one) => one.id !== timeline.id && !own.includes(one)),
+    );
     this.markers = markers;
     this.timelines = timelines;
-    this.isFenced = isFenced;
+    this.isFenced = isFenced || isBranchFenced;
     const lastIndex = typeof depth === "object" ? lastIndexOf(depth) : 0;
-    return { timelines, markers, lastSegment, lastIndex, isFenced };
+    return { timelines, markers, lastSegment, lastIndex, isFenced, isBranchFenced };
+  }
+
+  async #isAnyFenced(timelines: readonly Timeline[]): Promise<boolean> {
+    for (const directory of timelines.slice(-FENCES_MAX).map(({ id }) => directoryOf(id))) {
+      const markers = await listMarkers(this.#setup.destination.store, directory);
+      if (await this.#hasFence(directory, markers)) return true;
+    }
+    return false;
   }
 
   /** Only someone with an encryption key can make a fence. */

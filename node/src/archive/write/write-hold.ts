@@ -1,15 +1,15 @@
 /**
  * Delays a node's first writes until a leader has compared the cluster with its archive. A cluster
  * that was down may have been replaced by a standby, or may have started from an outdated disk.
- * A node that joins a running cluster doesn't wait, and none waits for long: see `CHECK_MS_MAX`.
+ * A node that joins a running cluster doesn't wait, and none waits for a bucket that fails.
  */
 import { ReplicaError } from "../../replica/index.ts";
 import { Deadline, sleep } from "../../shards/index.ts";
-import { CHECK_MS_MAX, POLL_MS } from "./leadership.ts";
+import { POLL_MS } from "./leadership.ts";
 import type { ArchiverSetup } from "./setup.ts";
 
-/** For a leader that proposes no checkpoint, because it has no `backup.url`. */
-const HOLD_MS_MAX = CHECK_MS_MAX + 1000;
+/** For a bucket that doesn't respond. The first request may have to fetch credentials. */
+const HOLD_MS_MAX = 10_000;
 
 export class WriteHold {
   readonly #setup: ArchiverSetup;
