@@ -13,7 +13,7 @@ import type { BenchContext, Part, PartReport } from "./compare/bench-context.ts"
 import { etcdVersion, findEtcd } from "./compare/etcd-system.ts";
 import { goalTable, type Measurement } from "./compare/goals.ts";
 import { toMix } from "./compare/load-order.ts";
-import { archivePart } from "./compare/parts/archive.ts";
+import { archivePart, restorePart } from "./compare/parts/archive.ts";
 import { batchPart } from "./compare/parts/batch.ts";
 import { contentionPart } from "./compare/parts/contention.ts";
 import { coordinationPart } from "./compare/parts/coordination.ts";
@@ -71,6 +71,7 @@ const parts: readonly Part[] = [
   floodPart,
   shardsPart,
   archivePart,
+  restorePart,
   goClientPart,
 ];
 

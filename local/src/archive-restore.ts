@@ -19,7 +19,13 @@ import { poll } from "./formation.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import { describeNode, SHARDS_MAX, shardDirectory } from "./launch-settings.ts";
 import { writeNodeConfig } from "./node-config.ts";
-import { commit, type RecoveryParts, UNFINISHED } from "./recovery.ts";
+import {
+  commit,
+  discardUnfinished,
+  type RecoveryParts,
+  STATUS_FILE,
+  UNFINISHED,
+} from "./recovery.ts";
 import { BEHIND, describeStandby, readPoint } from "./standby-status.ts";
 
 const PLAN_FILE = "promotion.json";
@@ -56,6 +62,7 @@ export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   if (resumed === null || resumed.timeline !== (source.timeline ?? "")) endStandby(directory);
   if (follows) await follow(source, plan);
   else {
+    discardUnfinished(directory);
     print(`Restoring timeline ${plan.timeline} from ${url}`);
     print(`The archive ends at ${describePoint(plan.latest)}`);
     await finish(source, plan, []);
@@ -163,7 +170,9 @@ async function follow(source: Source, first: RestorePlan): Promise<void> {
   warnIfUnarchived(source);
   const ended = new AbortController();
   const parts = { ...source, signal: AbortSignal.any([source.signal, ended.signal]) };
-  const statusFiles = shards.map((shard) => join(directory.path, UNFINISHED, `status-${shard}`));
+  const statusFiles = shards.map((shard) =>
+    join(directory.path, UNFINISHED, `${STATUS_FILE}${shard}`),
+  );
   const flags = ["--follow", `--plan-file=${planFile}`];
   if (timeline !== null) flags.push(`--timeline=${timeline}`);
   const followers = statusFiles.map(async (file, shard) =>

@@ -51,12 +51,13 @@ export async function runBackupTool(
   }
 }
 
-/** Prints only stages that take a while, so a standby that keeps up is silent. */
+/** Prints only notices and stages that take a while, so a standby that keeps up is silent. */
 function progressPrinter(print: (line: string) => void): (progress: BackupProgress) => void {
   let last = { stage: "", total: 0, atMs: 0 };
   return ({ stage, done, total }) => {
     const atMs = performance.now();
     const isSame = stage === last.stage && total === last.total && done < total;
+    if (total === 0 && stage !== last.stage) print(stage);
     if (isSame && atMs - last.atMs < PROGRESS_MS) return;
     if (isSame && done > 0) print(`${stage}, ${Math.floor((100 * done) / total)} %`);
     last = { stage, total, atMs };

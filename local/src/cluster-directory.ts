@@ -14,7 +14,7 @@
  *   drained/         a former shard, while it's being deleted
  *   removed/         directories of removed members
  *   promotion.json   the plan with which `kv promote` ends a standby
- *   recovering/ recovered/  only during a recovery, see recovery.ts
+ *   recovering/ recovered/  only during a recovery, or in a standby, see recovery.ts
  */
 import { randomBytes } from "node:crypto";
 import {

@@ -1,10 +1,19 @@
 // When a quorum counts as lost, and what a start makes of an interrupted recovery.
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { ClusterStatus } from "@kvcluster/protocol";
+import { endStandby } from "./archive-restore.ts";
 import { openClusterDirectory } from "./cluster-directory.ts";
 import { readLaunchSettings } from "./launch-settings.ts";
 import { findLostQuorum } from "./lost-quorum.ts";
@@ -47,6 +56,21 @@ test("a recovery that wasn't committed is discarded", (t) => {
   assert.equal(finishRecovery(parts), false);
   assert.deepEqual([directory.record.clusterId, directory.nodeIds()], ["old", [2]]);
   assert.equal(existsSync(join(directory.path, "recovering")), false);
+});
+
+test("a standby keeps its shards' states, but not an unfinished promotion", (t) => {
+  const kept = ["recovering/data/standby", "recovering/shard-1/data/standby"];
+  const undone = ["data/member", "shard-1/data/member", "status-0", "cluster-id"];
+  const parts = openWith(t, [...kept, ...undone.map((name) => `recovering/${name}`)]);
+  const { directory } = parts;
+  const leaves = () => globSync("recovering/{.,shard-1}/data/*", { cwd: directory.path }).sort();
+  directory.update({ clusterId: null, standby: { url: "file:///archive", timeline: "" } });
+  assert.equal(finishRecovery(parts), false);
+  assert.deepEqual(leaves(), kept);
+  assert.deepEqual(readdirSync(join(directory.path, "recovering")), ["data", "shard-1"]);
+  endStandby(directory);
+  finishRecovery(parts);
+  assert.deepEqual(leaves(), []);
 });
 
 test("a committed recovery is finished, however many old directories were moved before", (t) => {

@@ -11,8 +11,19 @@
  *
  * A sharded store is replaced as a whole, also by a restore. The first node of each further shard
  * is built in `recovering/shard-S/`, and takes its place before that of shard 0.
+ *
+ * A standby follows its archive in `recovering/`, so a start keeps what it has built there. The
+ * backup tool checks whether that still fits the archive.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import { basename, join } from "node:path";
 import type { ClusterDirectory } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
@@ -29,6 +40,8 @@ import { writePrivateFile } from "./private-files.ts";
 import { cannotRestore, runSnapshotTool } from "./restore-node.ts";
 
 export const UNFINISHED = "recovering";
+/** In `UNFINISHED`, followed by a shard's number. */
+export const STATUS_FILE = "status-";
 const COMMITTED = "recovered";
 const CLUSTER_ID_FILE = "cluster-id";
 
@@ -150,7 +163,10 @@ export function commit(parts: RecoveryParts, outputs: readonly string[], verb: s
  * @returns true if it finished one
  */
 export function finishRecovery({ settings, directory, print }: RecoveryParts): boolean {
-  rmSync(join(directory.path, UNFINISHED), { recursive: true, force: true });
+  const { standby, clusterId } = directory.record;
+  const follows = standby !== null && clusterId === null;
+  if (follows && settings.restoreFile === null && !settings.recovers) undoPromotion(directory);
+  else discardUnfinished(directory);
   const committed = join(directory.path, COMMITTED);
   if (!existsSync(committed)) return false;
   // This also syncs the directory, so the commit is durable before anything is moved.
@@ -167,6 +183,20 @@ export function finishRecovery({ settings, directory, print }: RecoveryParts): b
   }
   rmSync(join(describeNode(settings, 1).directory, CLUSTER_ID_FILE));
   return true;
+}
+
+export function discardUnfinished({ path }: ClusterDirectory): void {
+  rmSync(join(path, UNFINISHED), { recursive: true, force: true });
+}
+
+/**
+ * Makes a standby's nodes blank again, so that all shards are promoted with the same plan. Each
+ * still has the state that its member was copied from.
+ */
+function undoPromotion({ path }: ClusterDirectory): void {
+  const cwd = join(path, UNFINISHED);
+  for (const name of globSync([CLUSTER_ID_FILE, `${STATUS_FILE}*`, "{.,*}/*/member"], { cwd }))
+    rmSync(join(cwd, name), { recursive: true, force: true });
 }
 
 /** Reports what each node has, and returns the member with the most advanced log. */

@@ -261,32 +261,48 @@ async function measureRestores(context: BenchContext, url: string): Promise<stri
   );
 }
 
-async function run(context: BenchContext): Promise<PartReport> {
-  const { rounds, manyKeys } = context.sizes;
-  await buildGoClient(context);
+async function withS3(
+  measure: (url: (prefix: string) => string) => Promise<string[]>,
+): Promise<PartReport> {
   // Only now, because it installs signal handlers.
   const { startS3Server } = await import(
     "../../../tests/integration/harness/s3-server.test-kit.ts"
   );
   const s3 = await startS3Server();
   try {
-    const pairs: Pair[] = [];
-    // Two starts of the same cluster differ by a few percent, so each pair is started anew.
-    for (let start = 0; start < rounds; start += 1)
-      pairs.push(...(await measurePuts(context, s3.url(`puts-${start}`))));
-    context.say(putsTable(pairs));
-    const text = [
-      `Two clusters side by side, each with 256 puts of ${VALUE_BYTES} bytes in flight. ` +
-        "One archives to SeaweedFS, which runs on the same cores.",
-      putsTable(pairs),
-      `${count(manyKeys)} keys, from the start of the restore until one member is ready. ` +
-        `KVCluster reads from SeaweedFS, with the smallest pod's settings. Medians of ${rounds}.`,
-      await measureRestores(context, s3.url("restore")),
-    ];
-    return { text: text.join("\n\n"), measurements: [] };
+    return { text: (await measure(s3.url)).join("\n\n"), measurements: [] };
   } finally {
     await s3.stop();
   }
 }
 
-export const archivePart: Part = { name: "archive", title: "Continuous backups", run };
+async function runPuts(context: BenchContext): Promise<PartReport> {
+  await buildGoClient(context);
+  return await withS3(async (url) => {
+    const pairs: Pair[] = [];
+    // Two starts of the same cluster differ by a few percent, so each pair is started anew.
+    for (let start = 0; start < context.sizes.rounds; start += 1)
+      pairs.push(...(await measurePuts(context, url(`puts-${start}`))));
+    return [
+      `Two clusters side by side, each with 256 puts of ${VALUE_BYTES} bytes in flight. ` +
+        "One archives to SeaweedFS, which runs on the same cores.",
+      putsTable(pairs),
+    ];
+  });
+}
+
+function runRestores(context: BenchContext): Promise<PartReport> {
+  const { rounds, manyKeys } = context.sizes;
+  return withS3(async (url) => [
+    `${count(manyKeys)} keys, from the start of the restore until one member is ready. ` +
+      `KVCluster reads from SeaweedFS, with the smallest pod's settings. Medians of ${rounds}.`,
+    await measureRestores(context, url("restore")),
+  ]);
+}
+
+export const archivePart: Part = { name: "archive", title: "Continuous backups", run: runPuts };
+export const restorePart: Part = {
+  name: "restore",
+  title: "Restores from an archive",
+  run: runRestores,
+};

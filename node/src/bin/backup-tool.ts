@@ -12,6 +12,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { setFlagsFromString } from "node:v8";
 import {
   type BackupProgress,
   parseTarget,
@@ -223,6 +224,8 @@ async function restore(url: string, flags: Flags, argv: readonly string[]): Prom
     unwrapRing,
     loadRing: () => load(flags["key-ring"] ?? config.keyRingFile),
   });
+  // Downloads count towards the growth of the heap, and V8 would collect it after every few.
+  setFlagsFromString("--heap-growing-percent=100");
   const result = await restoreArchive(await reach(reader, flags), {
     config,
     firstMembers,

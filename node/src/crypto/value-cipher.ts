@@ -81,20 +81,24 @@ export class ValueCipher {
     this.#gcmHeader = this.#gcmBuffer;
   }
 
-  /** Encrypts a value for one key name. The result shares no bytes with either. */
-  seal(keyName: Uint8Array, value: Uint8Array): Uint8Array {
+  /**
+   * Encrypts a value for one key name. The result shares no bytes with either.
+   * @param scratch memory for the result, if it fits
+   */
+  seal(keyName: Uint8Array, value: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
     if (this.#sealer.count >= this.#sealsPerSubkeyMax) this.#sealer = this.#newSealer();
     const sealer = this.#sealer;
     const { header, subkey } = sealer;
     // Counted before use: whatever fails below, this nonce is spent.
     sealer.count += 1;
-    // From Node's pool: memory of its own costs a small value more than everything around it.
-    const record = Buffer.allocUnsafe(header.length + COUNTER_BYTES + value.length + TAG_BYTES);
+    const length = header.length + COUNTER_BYTES + value.length + TAG_BYTES;
+    const fits = scratch !== undefined && length <= scratch.byteLength;
+    const record = fits ? new Uint8Array(scratch, 0, length) : fromPool(length);
     record.set(header);
     writeCounter(record, sealer.count, header.length);
     subkey.seal(this.#gcmHeaderOf(keyName, record, header.length), value, record);
     this.#sealed += 1;
-    return new Uint8Array(record.buffer, record.byteOffset, record.length);
+    return record;
   }
 
   /**
@@ -214,9 +218,17 @@ function startsWith(sealed: Uint8Array, header: Uint8Array): boolean {
   return at < 0;
 }
 
-function writeCounter(target: Buffer, count: number, at: number): void {
-  target.writeUInt16BE(Math.floor(count / TWO_POW_32), at);
-  target.writeUInt32BE(count % TWO_POW_32, at + 2);
+/** From Node's pool: memory of its own costs a small value more than everything around it. */
+function fromPool(length: number): Uint8Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(length);
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
+function writeCounter(target: Uint8Array, count: number, at: number): void {
+  const high = Math.floor(count / TWO_POW_32);
+  target[at] = high >>> 8;
+  target[at + 1] = high;
+  for (let byte = 0; byte < 4; byte += 1) target[at + 2 + byte] = count >>> (24 - 8 * byte);
 }
 
 /**

@@ -9,6 +9,7 @@ export {
   keysRead,
   leasedPuts,
   readsRange,
+  readsValue,
 } from "./apply/apply.ts";
 export { isGuest, LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
@@ -63,9 +64,11 @@ export {
 export {
   ATTACHED_VALUE_BYTES_MAX,
   decodeRecord,
+  decodeRecordIn,
   decodeVersion,
   detach,
   encodeRecord,
+  RECORD_HEADER_BYTES,
   readRecord,
   recordBytes,
   type Scratch,

@@ -80,6 +80,8 @@ export interface StateMachineOptions extends EffectsOptions {
   readonly largeCompactionBytes: number;
   /** Maximum payload of a snapshot chunk. */
   readonly snapshotPayloadBytes: number;
+  /** Is called before each command. What it throws ends `apply`, like a crash. */
+  readonly onCommand?: (command: Command) => void;
 }
 
 export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
@@ -339,6 +341,7 @@ export class StateMachine {
   }
 
   #applyCommand(command: Command): ProposalResult["result"] {
+    this.#options.onCommand?.(command);
     // A range is read from the engine, so what is pending must be there first.
     if (readsRange(command) && this.#effects.operations > 0) this.#write();
     const settings = settingsAfter(this.#effects, command, this.#configuration.index);

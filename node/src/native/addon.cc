@@ -216,17 +216,19 @@ rocksdb::Slice ToSlice(Bytes bytes) {
 using Length = int32_t;
 constexpr Length kMissing = -1;
 
+// Removes the first item from a packed list.
+Bytes TakeItem(Bytes& packed) {
+  Length length;
+  Require(packed.size() >= sizeof length, "a packed list is truncated");
+  memcpy(&length, packed.data(), sizeof length);
+  packed = packed.subspan(sizeof length);
+  Require(static_cast<size_t>(length) <= packed.size(), "a packed list is truncated");
+  return std::exchange(packed, packed.subspan(length)).first(length);
+}
+
 std::vector<rocksdb::Slice> Unpack(Bytes packed) {
   std::vector<rocksdb::Slice> items;
-  while (!packed.empty()) {
-    Length length;
-    Require(packed.size() >= sizeof length, "a packed list is truncated");
-    memcpy(&length, packed.data(), sizeof length);
-    packed = packed.subspan(sizeof length);
-    Require(static_cast<size_t>(length) <= packed.size(), "a packed list is truncated");
-    items.push_back(ToSlice(packed.first(length)));
-    packed = packed.subspan(length);
-  }
+  while (!packed.empty()) items.push_back(ToSlice(TakeItem(packed)));
   return items;
 }
 
@@ -439,34 +441,43 @@ napi_value Write(const Call& call) {
 struct Table {
   static constexpr napi_type_tag kTag = {0x6b76636c75737465, 3};
   std::string path;
-  std::unique_ptr<rocksdb::SstFileWriter> writer;
-
-  rocksdb::SstFileWriter& Writer() const {
-    Require(writer != nullptr, "the table is closed");
-    return *writer;
-  }
+  rocksdb::Options options;
+  std::vector<uint8_t> rows;
+  // Last, because destroying it waits for the thread that uses the other members.
+  std::future<void> written;
 };
 
-napi_value CreateTable(const Call& call) {
-  auto table = std::make_unique<Table>();
-  table->path = ToSlice(call.Buffer(1)).ToString();
-  table->writer = std::make_unique<rocksdb::SstFileWriter>(
-      rocksdb::EnvOptions(), DatabaseOf(call).db->GetOptions(), /*column_family=*/nullptr,
-      /*invalidate_page_cache=*/false);
-  Check(table->writer->Open(table->path));
-  return call.Wrap(std::move(table));
+// Doesn't use the database, which may close meanwhile.
+void FillTable(Table& table) {
+  rocksdb::Options options = std::move(table.options);
+  std::vector<uint8_t> rows = std::move(table.rows);
+  rocksdb::SstFileWriter writer(rocksdb::EnvOptions(), options, /*column_family=*/nullptr,
+                                /*invalidate_page_cache=*/false);
+  Check(writer.Open(table.path));
+  for (Bytes rest = rows; !rest.empty();) {
+    rocksdb::Slice key = ToSlice(TakeItem(rest));
+    Bytes value = TakeItem(rest);
+    Check(writer.Put(key, {reinterpret_cast<char*>(value.data()), value.size()}));
+  }
+  rows = std::vector<uint8_t>();
+  Check(writer.Finish());
 }
 
-napi_value AddToTable(const Call& call) {
-  Bytes value = call.Buffer(2);
-  const char* data = value.empty() ? "" : reinterpret_cast<char*>(value.data());
-  Check(call.Unwrap<Table>(0).Writer().Put(ToSlice(call.Buffer(1)), {data, value.size()}));
-  return nullptr;
+napi_value WriteTable(const Call& call) {
+  auto table = std::make_unique<Table>();
+  table->path = ToSlice(call.Buffer(1)).ToString();
+  table->options = DatabaseOf(call).db->GetOptions();
+  Bytes rows = call.Buffer(2);
+  table->rows.assign(rows.begin(), rows.end());
+  // If no thread can be started, std::async defers the work instead.
+  table->written = std::async(FillTable, std::ref(*table));
+  return call.Wrap(std::move(table));
 }
 
 napi_value IngestTable(const Call& call) {
   Table& table = call.Unwrap<Table>(1);
-  Check(table.Writer().Finish());
+  Require(table.written.valid(), "the table is closed");
+  table.written.get();
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   rocksdb::DB& db = *DatabaseOf(call).db;
@@ -482,7 +493,7 @@ napi_value IngestTable(const Call& call) {
 }
 
 napi_value CloseTable(const Call& call) {
-  call.Unwrap<Table>(0).writer.reset();
+  call.Unwrap<Table>(0).written = {};
   return nullptr;
 }
 
@@ -513,7 +524,7 @@ napi_value Reopen(const Call& call) {
 #endif
 
 // Must match `INTERFACE_VERSION` in addon.ts.
-constexpr uint32_t kInterfaceVersion = 3;
+constexpr uint32_t kInterfaceVersion = 4;
 
 }  // namespace
 
@@ -534,8 +545,7 @@ NAPI_MODULE_INIT() {
       Export<SkipDeleted>("skipDeleted"),
       Export<CloseScan>("closeScan"),
       Export<Write>("write"),
-      Export<CreateTable>("createTable"),
-      Export<AddToTable>("addToTable"),
+      Export<WriteTable>("writeTable"),
       Export<IngestTable>("ingestTable"),
       Export<CloseTable>("closeTable"),
       Export<StartFlush>("startFlush"),

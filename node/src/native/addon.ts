@@ -5,7 +5,7 @@
 import module from "node:module";
 
 /** Raise it with any change of the functions, so that an older build is ignored. */
-const INTERFACE_VERSION = 3;
+const INTERFACE_VERSION = 4;
 
 type Cipher = { readonly __native: "cipher" };
 type Scan = { readonly __native: "scan" };
@@ -42,12 +42,14 @@ export interface StorageAddon {
   closeScan(scan: Scan): void;
   /** Writes a batch in RocksDB's own format. */
   write(database: bigint, batch: Uint8Array, syncs: 0 | 1): void;
-  /** Creates a file with the database's options, or replaces it. */
-  createTable(database: bigint, path: Uint8Array): Table;
-  /** Keys must be in ascending order. */
-  addToTable(table: Table, key: Uint8Array, value: Uint8Array): void;
-  /** Syncs the file and moves it into the database. It must have a row. */
+  /**
+   * Writes and syncs a file with the database's options, in another thread.
+   * @param rows packed keys and values in turn, at least one row, ascending. They're copied.
+   */
+  writeTable(database: bigint, path: Uint8Array, rows: Uint8Array): Table;
+  /** Waits until the file is written, and moves it into the database. */
   ingestTable(database: bigint, table: Table): void;
+  /** Waits for the thread, and ignores its result. */
   closeTable(table: Table): void;
   /** Flushes the memtables in the background. */
   startFlush(database: bigint): void;

@@ -14,21 +14,36 @@ import {
   compareTo,
   DamageError,
   type FullBackup,
+  fullPath,
   includes,
   type LogPiece,
   notRestorable,
   readFull,
   readLog,
+  readObject,
   timeOf,
 } from "../archive/index.ts";
+import { readsValue } from "../kv/index.ts";
 import {
   type Engine,
   NO_ORIGIN,
+  type Resealer,
+  ResealingEngine,
+  ResealingFailed,
+  rekey,
   SnapshotImport,
   STATE_MACHINE_DEFAULTS,
   StateMachine,
+  StorageError,
 } from "../mvcc/index.ts";
 import type { Entry } from "../raft/index.ts";
+import {
+  type Bookmark,
+  checkBookmark,
+  putBookmark,
+  readBookmark,
+  removeBookmark,
+} from "./bookmark.ts";
 
 export interface ArchivedStateSetup {
   readonly archive: Archive;
@@ -37,6 +52,17 @@ export interface ArchivedStateSetup {
   onProgress?(progress: BackupProgress): void;
   /** Is told of a damaged full backup, before an older one is tried. Left out: it's an error. */
   onDamage?(error: DamageError): void;
+  /**
+   * Asks to re-encrypt a shard's values as they're written, which saves a `rekey`. Called after
+   * one of the shard's objects was opened. `built.isResealed` tells whether that was possible.
+   */
+  resealer?(directory: string): Promise<Resealer | null>;
+  /** Keeps the state across restarts. Such a state isn't resealed. */
+  readonly saved?: {
+    /** Returns the engine of an earlier process, if there is one. */
+    reopenEngine(): Promise<Engine | null>;
+    onRejected(why: string): void;
+  };
 }
 
 /** Gets the time of each new revision, while the events of those revisions can be read. */
@@ -59,6 +85,8 @@ interface Built {
   readonly machine: StateMachine;
   readonly directory: string;
   readonly full: FullBackup;
+  /** All current values have the resealer's key, which the state's settings don't say yet. */
+  readonly isResealed: boolean;
 }
 
 export class ArchivedState {
@@ -66,9 +94,21 @@ export class ArchivedState {
   #built: Built | null = null;
   #revisionMax = Number.POSITIVE_INFINITY;
   #timesMs: Map<number, number> | null = null;
+  #mayReseal: boolean;
+  #mayResume = true;
+  /** Of `#built`, if it's saved. */
+  #bookmark: Bookmark | null = null;
+  #isBookmarkSynced = true;
+  #purpose = "";
 
   constructor(setup: ArchivedStateSetup) {
     this.#setup = setup;
+    this.#mayReseal = setup.saved === undefined;
+  }
+
+  /** Whether `rekey` has changed values, possibly in an earlier process. */
+  get isRekeying(): boolean {
+    return this.#bookmark?.rekeyed !== undefined;
   }
 
   /** The result of the last `advance`, and the full backup that it began with. */
@@ -88,13 +128,55 @@ export class ArchivedState {
     target: RestoreTarget,
     listener?: RevisionsListener,
   ): Promise<void> {
+    try {
+      await this.#advance(catalog, target, listener);
+    } catch (error) {
+      if (!(error instanceof ResealingFailed)) throw error;
+      this.#mayReseal = false;
+      await this.close();
+      await this.#advance(catalog, target, listener);
+    }
+    if (this.#bookmark !== null && !this.#isBookmarkSynced) this.#save({}, { sync: true });
+  }
+
+  /**
+   * The remaining calls finish one restore, with one target and one new key. A saved state
+   * that `rekey` has changed is used only for the same purpose.
+   */
+  dedicate(purpose: string): void {
+    this.#purpose = purpose;
+  }
+
+  /** Re-encrypts the values that an earlier process hasn't. No `advance` may follow. */
+  async rekey(reseal: Resealer["reseal"]): Promise<void> {
+    const done = this.#bookmark?.rekeyed?.after;
+    await rekey(this.built.engine, {
+      reseal,
+      after: done === undefined ? null : Buffer.from(done, "base64"),
+      onBatch: (batch, last) => {
+        if (this.#bookmark === null) return;
+        const rekeyed = { purpose: this.#purpose, after: Buffer.from(last).toString("base64") };
+        this.#bookmark = { ...this.#bookmark, rekeyed };
+        putBookmark(batch, this.#bookmark);
+      },
+    });
+    this.#save({}, { sync: true });
+  }
+
+  async #advance(
+    catalog: Catalog,
+    target: RestoreTarget,
+    listener: RevisionsListener | undefined,
+  ): Promise<void> {
     const chains = chainsOf(catalog);
     const chain = chains.findLast((one) => includes(one, target));
     if (chain === undefined) throw notRestorable(chains, target);
     this.#revisionMax = target.type === "revision" ? target.revision : Number.POSITIVE_INFINITY;
     const fulls = chain.fulls.filter((one) => compareTo(one, target) <= 0);
+    if (this.#mayResume) await this.#resume(catalog, target);
+    if (this.isRekeying && this.built.directory === catalog.directory) return;
     const continues = this.#canContinue(catalog, chain);
-    if (!continues) await this.#importAny(catalog.directory, fulls);
+    if (!continues) await this.#importAny(catalog, fulls);
     try {
       await this.#replayChain({ catalog, chain }, target, listener);
     } catch (error) {
@@ -109,8 +191,54 @@ export class ArchivedState {
       }
       // A newer full backup doesn't need these entries.
       await this.close();
-      await this.advance(catalog, target, listener);
+      await this.#advance(catalog, target, listener);
     }
+  }
+
+  /** Adopts the saved state. After an error, that is unchanged, and the next call tries again. */
+  async #resume(catalog: Catalog, target: RestoreTarget): Promise<void> {
+    const { saved } = this.#setup;
+    let engine: Engine | null = null;
+    try {
+      engine = (await saved?.reopenEngine()) ?? null;
+      const why = engine && (await this.#adopt(engine, catalog, target));
+      if (why !== null) saved?.onRejected(why);
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
+      saved?.onRejected(error.message);
+    } finally {
+      if (this.#built === null) await engine?.close();
+    }
+    this.#mayResume = false;
+  }
+
+  /** @returns why the state can't be used, or null */
+  async #adopt(engine: Engine, catalog: Catalog, target: RestoreTarget): Promise<string | null> {
+    const bookmark = readBookmark(engine);
+    if (bookmark === null) return "it's incomplete";
+    const { directory, full, rekeyed } = bookmark;
+    if (rekeyed !== undefined && rekeyed.purpose !== this.#purpose)
+      return "it was re-encrypted for another promotion";
+    if (rekeyed === undefined && target.type === "time") return "it may be past the time";
+    const machine = this.#open(engine);
+    const state = machine.summary;
+    const why = await checkBookmark(this.#setup.archive, catalog, { ...bookmark, state });
+    if (why !== null) return why;
+    this.#built = { engine, machine, directory, full, isResealed: false };
+    this.#bookmark = bookmark;
+    const stage = `found the saved state at revision ${state.revision}`;
+    this.#setup.onProgress?.({ stage, unit: "entries", done: 0, total: 0 });
+    return null;
+  }
+
+  #save(change: Partial<Bookmark>, { sync }: { readonly sync: boolean }): void {
+    if (this.#bookmark === null) return;
+    this.#bookmark = { ...this.#bookmark, ...change };
+    const { engine } = this.built;
+    const batch = engine.createBatch();
+    putBookmark(batch, this.#bookmark);
+    engine.write(batch, { sync });
+    this.#isBookmarkSynced = sync;
   }
 
   async #replayChain(
@@ -123,6 +251,9 @@ export class ArchivedState {
     const wanted = { after, last: chain.last, followsFull };
     for await (const piece of readLog(this.#setup.archive, catalog, wanted)) {
       this.#timesMs = listener ? new Map() : null;
+      const { path, hash, entries } = piece;
+      const last = entries.at(-1)?.index;
+      if (last !== undefined) this.#save({ segment: { path, last, hash } }, { sync: false });
       const isWhole = await this.#replay(piece, target);
       if (this.#timesMs !== null) listener?.(this.#timesMs);
       const { machine } = this.built;
@@ -143,6 +274,7 @@ export class ArchivedState {
   async close(): Promise<void> {
     const engine = this.#built?.engine;
     this.#built = null;
+    this.#bookmark = null;
     await engine?.close();
   }
 
@@ -152,21 +284,37 @@ export class ArchivedState {
     return appliedIndex >= base && revision <= this.#revisionMax;
   }
 
-  async #importAny(directory: string, fulls: readonly FullBackup[]): Promise<void> {
+  async #importAny(catalog: Catalog, fulls: readonly FullBackup[]): Promise<void> {
+    const { directory } = catalog;
     await this.close();
     for (const full of fulls.toReversed()) {
-      const engine = await this.#setup.createEngine();
+      let engine: Engine | undefined;
       try {
+        const resealer = await this.#resealerFor(catalog, full);
+        engine = await this.#setup.createEngine();
+        if (resealer !== null) engine = new ResealingEngine(engine, resealer);
         await this.#import(engine, directory, full);
-        this.#built = { engine, machine: this.#open(engine), directory, full };
+        const isResealed = resealer !== null;
+        this.#built = { engine, machine: this.#open(engine), directory, full, isResealed };
+        if (this.#setup.saved) this.#bookmark = { directory, full };
+        this.#save({}, { sync: true });
         return;
       } catch (error) {
-        await engine.close();
+        await engine?.close();
         if (!(error instanceof DamageError && this.#setup.onDamage) || full === fulls[0])
           throw error;
         this.#setup.onDamage(error);
       }
     }
+  }
+
+  async #resealerFor({ directory, samples }: Catalog, full: FullBackup): Promise<Resealer | null> {
+    const { archive, resealer } = this.#setup;
+    if (resealer === undefined || !this.#mayReseal) return null;
+    // The shard's ranges have changed since, and the steps of a move read values.
+    if (samples.some(({ index }) => index > full.index)) return null;
+    await readObject(archive, fullPath(directory, full), full);
+    return await resealer(directory);
   }
 
   async #import(engine: Engine, directory: string, full: FullBackup): Promise<void> {
@@ -190,6 +338,10 @@ export class ArchivedState {
   #open(engine: Engine): StateMachine {
     return StateMachine.open(engine, {
       ...STATE_MACHINE_DEFAULTS,
+      onCommand: (command) => {
+        if (engine instanceof ResealingEngine && readsValue(command))
+          throw new ResealingFailed("a command reads a stored value");
+      },
       onRevision: (revision, { index, timestampMs }) => {
         if (revision > this.#revisionMax) throw new TargetPassed(index);
         this.#timesMs?.set(revision, timestampMs);
@@ -217,10 +369,17 @@ export class ArchivedState {
   #apply(entries: readonly Entry[]): boolean {
     const [first] = entries;
     if (first !== undefined && first.term < this.built.machine.summary.appliedTerm) return true;
+    let hasDiverged = false;
     try {
-      return this.built.machine.apply(entries, NO_ORIGIN).divergence !== null;
+      this.built.machine.apply(entries, NO_ORIGIN, ({ actual, expected }) => {
+        hasDiverged ||= actual !== expected;
+        // Ahead of the entry, because a restart wouldn't repeat the comparison.
+        if (hasDiverged && this.#bookmark !== null) removeBookmark(this.built.engine);
+      });
+      return hasDiverged;
     } catch (error) {
       if (!(error instanceof TargetPassed)) throw error;
+      if (hasDiverged) return true;
       // As after a crash: the engine has a prefix of the entries.
       const machine = this.#open(this.built.engine);
       this.#built = { ...this.built, machine };

@@ -26,6 +26,7 @@ interface Standby {
   log(): string;
   reaches(revision: number): Promise<unknown>;
   promote(plan: object): ToolRun;
+  kill(): Promise<unknown>;
 }
 
 export type Contents = Record<string, string>;
@@ -139,6 +140,10 @@ export class TestArchive {
       log: () => log,
       reaches: (revision: number) =>
         Promise.race([ended, eventually(`the standby has ${revision}`, () => has(revision))]),
+      kill: () => {
+        ended.child.kill("SIGKILL");
+        return assert.rejects(ended).then(() => rmSync(statusFile, { force: true }));
+      },
       promote: (plan: object) => {
         writeSecretly(planFile, plan);
         return ended;

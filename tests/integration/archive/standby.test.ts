@@ -1,7 +1,15 @@
 /** Demotion, and the switch to a standby. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFileSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join, relative } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
 import { PutRequest, RangeRequest, type RequestOp } from "@kvcluster/protocol/etcd";
@@ -137,4 +145,27 @@ scenario("a read-only standby gets past damage with the next full backup", async
   await eventually("it can't mark the damage", () => standby.log().includes("isn't recorded"));
   await primary.fullBackup();
   await standby.reaches(await primary.save("second"));
+});
+
+scenario("a killed standby continues, and so does a restore on its volume", async (archive) => {
+  const [primary, next] = [await archive.start(), await archive.blank()];
+  const { dataDir, configFile } = next.node;
+  await primary.client.put("large", "x".repeat(5000));
+  await primary.fullBackup();
+  const killed = archive.follow(next.node);
+  await killed.reaches(await primary.save("first"));
+  await killed.kill();
+  assert.ok(!existsSync(`${dataDir}/member`));
+  // No import can succeed any more.
+  for (const part of archive.files("*/parts/*/*")) flipBit(part);
+  const standby = archive.follow(next.node);
+  await standby.reaches(await primary.save("second"));
+  const plan = await archive.run<RestorePlan>("plan", "--promote", "forced");
+  await standby.promote(plan);
+  // As if the promotion had been interrupted at its last step.
+  renameSync(`${dataDir}/member`, `${dataDir}/member.new`);
+  await archive.run("restore", "--config", configFile, "--plan", JSON.stringify(plan));
+  await next.restart();
+  assert.deepEqual(await contentsOf(next.client), await contentsOf(primary.client));
+  assert.ok(!existsSync(`${dataDir}/standby`));
 });

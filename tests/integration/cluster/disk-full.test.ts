@@ -212,6 +212,7 @@ test("a load that fills the disk reports it, and frees its space afterwards", as
   const loader = engine.createLoader();
   const load = (): void => {
     for (let n = 0; n < 100; n += 1) loader.put(Uint8Array.of(n), Buffer.alloc(MIB / 8));
+    loader.finish();
   };
   assert.throws(load, { code: "DISK_FULL" });
   // RocksDB may report the full disk once more.

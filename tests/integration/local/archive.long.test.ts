@@ -1,9 +1,10 @@
 /** Continuous backups as a user meets them: through `make run` and `kv`. */
 import assert from "node:assert/strict";
-import { globSync, rmSync } from "node:fs";
+import { existsSync, globSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import type { KVStoreClient } from "@kvcluster/client";
 import { liveEntries } from "../../../cli/src/backup/prefix-plan.ts";
 import { runCli } from "../../../cli/src/program.ts";
@@ -146,6 +147,7 @@ test("a standby stays one after a restart, and a forced promotion fences the pri
     /isn't running/,
   );
   const standby = await launch({ ...killed.env, FOLLOW: "", RECOVERY_KEY: "" });
+  await standby.shows(/found the saved state/);
   await standby.shows(/has caught up/);
   const before = await contentsOf(client);
   await primary.interrupt();
@@ -157,6 +159,28 @@ test("a standby stays one after a restart, and a forced promotion fences the pri
     /read-only/.test(await outputOf(returned, "backup status")),
   );
   await Promise.all([returned.interrupt(), standby.interrupt()]);
+});
+
+test("a sharded standby that is killed during its promotion needs no new import", async () => {
+  const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary("3");
+  await archived(client);
+  const before = await contentsOf(client);
+  await primary.interrupt();
+  const killed = await launch({ FOLLOW: ARCHIVE, RECOVERY_KEY });
+  await killed.shows(/has caught up/);
+  const pathOf = (name: string): string => join(killed.env["KV_DATA"] ?? "", name);
+  const late = Number.parseInt(readFileSync(pathOf("shard-1/node-1/pid"), "utf8"), 10);
+  process.kill(late, "SIGSTOP");
+  const promoting = kv(["promote", "--force", "--yes"], { env: shellOf(killed) });
+  await eventually("shard 0 is promoted", async () => existsSync(pathOf("recovering/data/member")));
+  killed.child.kill("SIGKILL");
+  process.kill(late, "SIGKILL");
+  await Promise.all([killed.ended(), promoting]);
+  for (const part of globSync(join(fileURLToPath(ARCHIVE), "*/parts/*/*"))) truncateSync(part, 1);
+  const standby = await launch(killed.env);
+  assert.deepEqual(await contentsOf(await connect(standby)), before);
+  assert.deepEqual(globSync(pathOf("**/standby")), []);
+  await standby.interrupt();
 });
 
 test("an undo reads each live key once, although the store is compacted meanwhile", async (t) => {

@@ -3,7 +3,14 @@ import { existsSync, readFileSync } from "node:fs";
 import { Decrypter } from "age-encryption";
 import { ArchiveError, type ObjectCipher, type ObjectStore } from "../../archive/index.ts";
 import { CryptoError, type KeyRing, parseKeyRing, ValueCipher } from "../../crypto/index.ts";
-import { hasKey, type KeyName, keyMissing, openObject, sealObject } from "./object-cipher.ts";
+import {
+  fingerprintOf,
+  hasKey,
+  type KeyName,
+  keyMissing,
+  openObject,
+  sealObject,
+} from "./object-cipher.ts";
 
 export interface KeySources {
   /** Called again when a key is missing: a standby's files may have changed. */
@@ -46,7 +53,13 @@ export class ArchiveKeys implements ObjectCipher {
     return sealObject(this.#lastUsed(path), path, plain);
   }
 
-  /** For the values of a shard, one of whose objects has been opened. */
+  /** Whether a ring has the key of the shard's object that was opened last. */
+  isLastKeyIn(directory: string, other: KeyRing): boolean {
+    const { ring, keyId } = this.#lastUsed(directory);
+    return hasKey(other, { ringId: ring.id, keyId, fingerprint: fingerprintOf(ring, keyId) });
+  }
+
+  /** For the values of a shard, one of whose objects has been opened. That one's key is active. */
   async valueCipher(directory: string): Promise<ValueCipher> {
     const { ring } = this.#lastUsed(directory);
     await this.#load(directory);

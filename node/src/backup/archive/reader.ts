@@ -10,7 +10,7 @@ import {
   type StoreCatalog,
   Timelines,
 } from "../../archive/index.ts";
-import { ArchivedState, recreateEngine } from "../../storage/index.ts";
+import { ArchivedState, type ArchivedStateSetup, recreateEngine } from "../../storage/index.ts";
 import type { ArchiveKeys } from "./archive-keys.ts";
 
 export interface Reader extends Archive {
@@ -37,8 +37,13 @@ export async function select({ store: objects, timeline, target }: Reader): Prom
   return { store, target: pinTarget(store, target) };
 }
 
-export function createState(reader: Reader, path: string): ArchivedState {
+export function createState(
+  reader: Reader,
+  path: string,
+  extras: Pick<ArchivedStateSetup, "resealer" | "saved"> = {},
+): ArchivedState {
   return new ArchivedState({
+    ...extras,
     archive: reader,
     createEngine: () => recreateEngine(path),
     onProgress: reader.onProgress,

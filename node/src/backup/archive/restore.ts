@@ -1,7 +1,9 @@
 /**
  * Restores one shard into a blank data directory. A standby is a restore that keeps following the
- * archive until it gets its plan. The node stays blank until the very end.
+ * archive until it gets its plan. The node stays blank until the very end. A standby's state has a
+ * directory of its own, and the member gets a copy, so the standby can continue after any crash.
  */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
 import { ArchiveError, directoryOf, inheritedIdOf } from "../../archive/index.ts";
@@ -10,11 +12,18 @@ import { type KeyRing, KeyUse, keyOf, ValueCipher } from "../../crypto/index.ts"
 import { isSameKey, type ShardMember } from "../../kv/index.ts";
 import {
   type ArchivedState,
+  adoptKey,
   type BuiltState,
   chooseShard,
+  forkEngine,
   KEY_USE_FILE,
   openDataDir,
-  rekey,
+  type Resealer,
+  removeBookmark,
+  removeEngine,
+  reopenEngine,
+  STANDBY_DIRECTORY,
+  StorageError,
 } from "../../storage/index.ts";
 import { planRestore } from "./plan.ts";
 import { buildShard, createState, layoutOf, type Reader, select } from "./reader.ts";
@@ -31,6 +40,8 @@ export interface ArchiveRestore {
   readonly standby: Standby | null;
 }
 
+const SCRATCH_BYTES = 64 * 1024;
+
 /** The store had fewer shards. */
 class UnusedShard extends Error {}
 
@@ -43,20 +54,33 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
       return { identity: directory.identity };
     let ring = await loadRing();
     let [restoredRevision, firstRevision] = [0, 0];
+    const saved = join(directory.path, STANDBY_DIRECTORY);
+    // On Kubernetes, an ordinary restore finishes the work of a standby whose pod was replaced.
+    const isSaved = request.standby !== null || existsSync(saved);
     const build = async (path: string): Promise<BuiltState> => {
-      const state = createState(reader, path);
+      const state = isSaved
+        ? createSavedState(reader, saved)
+        : createState(reader, path, { resealer: (shard) => earlyResealer(reader, shard, ring) });
+      let engine: BuiltState["engine"] | undefined;
       try {
         const plan = await obtainPlan(reader, request, state);
+        ring = await loadRing();
+        state.dedicate(JSON.stringify([plan, ring.id, keyOf(ring, ring.active)]));
         const sharding = await buildPlanned(reader, { ...request, plan }, state);
         firstRevision = plan.firstRevision;
         restoredRevision = state.built.machine.summary.revision;
-        ring = await loadRing();
-        await adoptRing(reader, state, ring);
+        const hasNewKey = await reencrypt(reader, state, ring);
+        engine = isSaved ? await fork(state, path) : state.built.engine;
+        if (isSaved) removeBookmark(engine);
+        if (hasNewKey) adoptKey(engine, keyOf(ring, ring.active));
         const origin = plan.promotion === undefined ? "restore" : "promotion";
         const isReadOnly = plan.readOnlyReason !== undefined;
-        return { engine: state.built.engine, sharding, origin, isReadOnly };
+        return { engine, sharding, origin, isReadOnly };
       } catch (error) {
         await state.close();
+        await engine?.close();
+        // Otherwise, every restart would fail at the same row.
+        if (error instanceof StorageError && error.code === "CORRUPT") removeEngine(saved);
         throw error;
       }
     };
@@ -74,6 +98,21 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
   } finally {
     directory.close();
   }
+}
+
+function createSavedState(reader: Reader, path: string): ArchivedState {
+  const saved = {
+    reopenEngine: () => reopenEngine(path),
+    onRejected: (why: string) => reader.warn(`the saved state is discarded: ${why}`),
+  };
+  return createState(reader, path, { saved });
+}
+
+/** Closes a saved state, and opens a copy. */
+async function fork(state: ArchivedState, path: string): Promise<BuiltState["engine"]> {
+  const from = state.built.engine.path;
+  await state.close();
+  return await forkEngine(from, path);
 }
 
 async function obtainPlan(
@@ -131,24 +170,43 @@ async function buildPlanned(
   throw new ArchiveError("PLAN_REQUIRED", "a store has already run from this plan: plan again");
 }
 
-/** Re-encrypts the values unless all of them have a key of the new cluster's ring. */
-async function adoptRing(reader: Reader, state: ArchivedState, ring: KeyRing): Promise<void> {
-  const { engine, machine, directory } = state.built;
+async function createResealer(reader: Reader, directory: string, ring: KeyRing): Promise<Resealer> {
+  const [from, to] = [await reader.cipher.valueCipher(directory), new ValueCipher(ring)];
+  const [plain, result] = [new ArrayBuffer(SCRATCH_BYTES), new ArrayBuffer(SCRATCH_BYTES)];
+  return {
+    reseal: (name, sealed) => to.seal(name, from.open(name, sealed, plain), result),
+    addedBytes: ring.active.length - from.stats().sealingKey.length,
+  };
+}
+
+/** null if the new ring has the key of the full backup, so the values can probably stay. */
+async function earlyResealer(reader: Reader, directory: string, ring: KeyRing) {
+  if (reader.cipher.isLastKeyIn(directory, ring)) return null;
+  return await createResealer(reader, directory, ring);
+}
+
+/**
+ * Re-encrypts the values unless all of them have a key of the new cluster's ring.
+ * @returns whether they now have its active key instead of the one in the state's settings
+ */
+async function reencrypt(reader: Reader, state: ArchivedState, ring: KeyRing): Promise<boolean> {
+  const { machine, directory, isResealed } = state.built;
   const {
     keys: total,
     settings: { sealingKey: key, reencryption },
   } = machine.summary;
+  if (isResealed) return true;
   const hasKey = key !== null && ring.keys.has(key.id) && isSameKey(key, keyOf(ring, key.id));
-  if (hasKey && reencryption?.next === null) return;
-  const [from, to] = [await reader.cipher.valueCipher(directory), new ValueCipher(ring)];
-  const scratch = new ArrayBuffer(64 * 1024);
+  if (hasKey && reencryption?.next === null && !state.isRekeying) return false;
+  const { reseal } = await createResealer(reader, directory, ring);
   let done = 0;
-  await rekey(engine, keyOf(ring, ring.active), (name, sealed) => {
+  await state.rekey((name, sealed) => {
     if (done % 1024 === 0)
       reader.onProgress({ stage: "encrypting with the new key ring", unit: "keys", done, total });
     done += 1;
-    return to.seal(name, from.open(name, sealed, scratch));
+    return reseal(name, sealed);
   });
+  return true;
 }
 
 /** @throws ArchiveError PLAN_REQUIRED unless the text is the output of `plan` */

@@ -227,6 +227,24 @@ export function readsRange(command: Command): boolean {
   );
 }
 
+/**
+ * Whether the effects of a command can depend on the bytes or the length of a stored value. All
+ * other commands have the same effects if the stored values are encrypted with another key.
+ */
+export function readsValue(command: Command): boolean {
+  return (
+    (command.type === "idempotent" && readsValue(command.command)) ||
+    (command.type === "shard" && ["copy", "purge"].includes(command.step.type)) ||
+    (command.type === "transaction" && keepsValue(command))
+  );
+}
+
+function keepsValue({ success, failure }: Transaction): boolean {
+  return [...success, ...failure].some((one) =>
+    one.type === "transaction" ? keepsValue(one) : one.type === "put" && one.keepsValue === true,
+  );
+}
+
 function hasRange({ comparisons, success, failure }: Transaction): boolean {
   return (
     comparisons.some(({ range }) => range.end !== null) ||

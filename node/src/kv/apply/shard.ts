@@ -186,6 +186,7 @@ function begin({ state }: Context, { move }: Step<"begin">): Changed {
   return { begun: move.id, incoming: { move, steps: 0, cursor, keys: 0, bytes: 0 } };
 }
 
+/** A step that counts this must be listed in `readsValue`. */
 function bytesOf(key: Uint8Array, record: StoredRecord | undefined): number {
   return record === undefined ? 0 : key.length + valueBytes(record);
 }

@@ -110,15 +110,21 @@ export function encodeRecord(record: StoredRecord): Uint8Array {
  * @throws DecodeError when the bytes are neither
  */
 export function decodeVersion(bytes: Uint8Array): StoredRecord | null {
-  if (bytes[0] !== FORMAT_VERSION) throw new DecodeError(`unknown record format ${bytes[0]}`);
-  if (bytes[1] === KIND_TOMBSTONE && bytes.length === TOMBSTONE.length) return null;
-  const isRecord =
-    bytes[1] === KIND_DETACHED
-      ? bytes.length === DETACHED_BYTES
-      : bytes[1] === KIND_RECORD && bytes.length >= RECORD_HEADER_BYTES;
-  if (!isRecord) throw new DecodeError(`kind ${bytes[1]} in ${bytes.length} bytes is no record`);
+  if (isTombstone(bytes, bytes.length)) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   return readRecord({ bytes, view }, 0, bytes.length);
+}
+
+/** @throws DecodeError when the first `length` bytes are neither a tombstone nor a record */
+function isTombstone(bytes: Uint8Array, length: number): boolean {
+  if (bytes[0] !== FORMAT_VERSION) throw new DecodeError(`unknown record format ${bytes[0]}`);
+  if (bytes[1] === KIND_TOMBSTONE && length === TOMBSTONE.length) return true;
+  const isRecord =
+    bytes[1] === KIND_DETACHED
+      ? length === DETACHED_BYTES
+      : bytes[1] === KIND_RECORD && length >= RECORD_HEADER_BYTES;
+  if (!isRecord) throw new DecodeError(`kind ${bytes[1]} in ${length} bytes is no record`);
+  return false;
 }
 
 /**
@@ -149,4 +155,11 @@ export function decodeRecord(bytes: Uint8Array): StoredRecord {
   const record = decodeVersion(bytes);
   if (record === null) throw new DecodeError("a tombstone where a record must be");
   return record;
+}
+
+/** Like `decodeRecord`, for the first `length` bytes of a buffer. */
+export function decodeRecordIn(scratch: Scratch, length: number): StoredRecord {
+  if (isTombstone(scratch.bytes, length))
+    throw new DecodeError("a tombstone where a record must be");
+  return readRecord(scratch, 0, length);
 }

@@ -82,12 +82,20 @@ class RowStream {
   }
 
   #assertAscending(key: Uint8Array): void {
-    if (this.#lastKey !== null && Buffer.compare(this.#lastKey, key) >= 0) {
+    if (this.#lastKey !== null && !isBefore(this.#lastKey, key)) {
       throw new DecodeError("rows out of order");
     }
     this.#lastKey = key;
     this.#rows += 1;
   }
+}
+
+/** For short keys, this is several times as fast as a call of `Buffer.compare`. */
+function isBefore(one: Uint8Array, other: Uint8Array): boolean {
+  const length = Math.min(one.length, other.length);
+  let at = 0;
+  while (at < length && one[at] === other[at]) at += 1;
+  return at < length ? (one[at] ?? 0) < (other[at] ?? 0) : one.length < other.length;
 }
 
 const NO_ROWS: readonly EngineRow[] = [];

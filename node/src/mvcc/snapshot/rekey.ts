@@ -12,7 +12,7 @@ import {
   writeRecord,
 } from "../../kv/index.ts";
 import type { KeyValue } from "../../replica/index.ts";
-import type { Engine, EngineRow } from "../engine.ts";
+import type { Engine, EngineBatch, EngineRow } from "../engine.ts";
 import { encodeSettings, SETTINGS_KEY } from "../meta.ts";
 import { StateMachine } from "../state-machine.ts";
 import { readValue } from "./restore.ts";
@@ -79,28 +79,41 @@ function readRow(engine: Engine, row: EngineRow): PageRow {
   };
 }
 
+export interface Rekeying {
+  reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array;
+  /** An interrupted run has done the keys up to this one. */
+  readonly after: Uint8Array | null;
+  /** May add rows to the batch that completes the keys up to `last`. */
+  onBatch(batch: EngineBatch, last: Uint8Array): void;
+}
+
 /**
- * Encrypts all current values with another key, outside the log. The history keeps its old
- * values, so `forceNewCluster` must follow.
+ * Encrypts all current values with another key, outside the log. `adoptKey` must follow.
  */
-export async function rekey(
-  engine: Engine,
-  sealingKey: SealingKey,
-  reseal: (key: Uint8Array, sealed: Uint8Array) => Uint8Array,
-): Promise<void> {
-  const { appliedIndex: index, revision, settings } = StateMachine.open(engine).summary;
+export async function rekey(engine: Engine, { reseal, after, onBatch }: Rekeying): Promise<void> {
+  const start = after === null ? NO_KEY : Buffer.concat([after, Uint8Array.of(0)]);
   const bytes = new Uint8Array(RECORD_BYTES_MAX);
   const scratch = { bytes, view: new DataView(bytes.buffer) };
   const batch = engine.createBatch();
-  for await (const page of recordPages(engine, { start: NO_KEY, end: NO_KEY })) {
+  for await (const page of recordPages(engine, { start, end: NO_KEY })) {
     for (const { key, record: old, engineKey, isDetached } of page) {
       const record = withValue(old, reseal(key, old.value));
       if (isDetached) batch.put(valueKey(key, record.modRevision), record.value);
       const end = writeRecord(scratch, 0, isDetached ? detach(record) : record);
       batch.put(engineKey, bytes.subarray(0, end));
     }
+    onBatch(batch, page.at(-1)?.key ?? start);
     engine.write(batch, { sync: false });
   }
+}
+
+/**
+ * Records that all current values are encrypted with this key. The history keeps its old values,
+ * so `forceNewCluster` must follow.
+ */
+export function adoptKey(engine: Engine, sealingKey: SealingKey): void {
+  const { appliedIndex: index, revision, settings } = StateMachine.open(engine).summary;
+  const batch = engine.createBatch();
   const reencryption = {
     ...nothingToReencrypt({ index, revision, settings, timestampMs: 0 }),
     revision,

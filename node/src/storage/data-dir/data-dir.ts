@@ -5,6 +5,7 @@
  *   FORMAT       version of this layout; written first (format.ts)
  *   LOCK         see lock.ts
  *   member/      see member-files.ts; absent on a blank node
+ *   standby/     see bookmark.ts; removed when a member opens the directory
  *   keys-in-use  the encryption keys that the data may need; written by crypto/
  */
 import { randomBytes } from "node:crypto";
@@ -13,6 +14,7 @@ import { resolve } from "node:path";
 import { ioError, StorageError } from "../../mvcc/index.ts";
 import { type Incarnation, toClusterId, toIncarnation } from "../../raft/index.ts";
 import type { Identity, JoinRequest } from "../../replica/index.ts";
+import { removeEngine } from "../engine/recreate.ts";
 import { realFiles } from "../files.ts";
 import type { LogOptions } from "../log/log.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "../options.ts";
@@ -25,6 +27,7 @@ import {
   IGNORED_NAMES,
   KEY_USE_FILE,
   OUR_NAMES,
+  STANDBY_DIRECTORY,
 } from "./format.ts";
 import { type DirectoryLock, lockDirectory } from "./lock.ts";
 import { MEMBER_DIRECTORY, readMember, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts";
@@ -89,6 +92,7 @@ export class DataDir {
     this.#assertBlank();
     const request = { ...this.#newCluster(addresses), log: this.#logOptions() };
     this.#identity = bootstrapMember(realFiles, this.path, request);
+    this.#removeStandby();
     return this.#identity;
   }
 
@@ -134,6 +138,7 @@ export class DataDir {
     const identity = { clusterId, nodeId, incarnation, name: this.options.name };
     const log = this.#logOptions();
     this.#identity = joinMember(realFiles, this.path, { identity, members, log });
+    this.#removeStandby();
     return this.#identity;
   }
 
@@ -159,7 +164,14 @@ export class DataDir {
       realFiles.unlink(`${this.path}/${KEY_USE_FILE}`);
       realFiles.syncDirectory(this.path);
     }
-    return isMember ? this.#readIdentity() : null;
+    if (!isMember) return null;
+    const identity = this.#readIdentity();
+    this.#removeStandby();
+    return identity;
+  }
+
+  #removeStandby(): void {
+    removeEngine(`${this.path}/${STANDBY_DIRECTORY}`);
   }
 
   #readIdentity(): Identity {

@@ -9,6 +9,9 @@ import { MEMBER_DIRECTORY, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts
 /** Lists the encryption keys that the data may need. Written by crypto/. */
 export const KEY_USE_FILE = "keys-in-use";
 
+/** The state that a standby has built from an archive. It doesn't make the node a member. */
+export const STANDBY_DIRECTORY = "standby";
+
 export const FORMAT_FILE = "FORMAT";
 
 const FORMAT = 1;
@@ -27,6 +30,7 @@ export const OUR_NAMES: readonly string[] = [
   LOCK_OWNER_FILE,
   MEMBER_DIRECTORY,
   UNFINISHED_MEMBER_DIRECTORY,
+  STANDBY_DIRECTORY,
   KEY_USE_FILE,
   `${KEY_USE_FILE}.new`,
 ];

@@ -50,7 +50,7 @@ function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: Archive
     labels: { [ARCHIVE_LABEL]: storeOf(inputs.cluster).name },
     volumes: [...locationVolumes(location), ...(pod.volumes ?? [])],
     mounts: [...locationMounts(location), ...(pod.mounts ?? [])],
-    // An interrupted tool starts over, so it has nothing to save.
+    // The tool may be killed at any point: a standby syncs its state as it goes.
     spec: { terminationGracePeriodSeconds: 2, ...pod.spec },
   });
 }

@@ -40,7 +40,7 @@ export function planArchiveObjects(
   return [...planning, ...claim, ...syncPod(restorePod, pod, now)];
 }
 
-/** A follower that has failed starts over anyway, so an ordinary restore replaces it. */
+/** Otherwise an ordinary restore replaces it, which continues from the state on its claim. */
 function canFinish(live: ObservedRestorePod, follower: KubeObject | null): boolean {
   return isCurrent(live, follower) && !live.isLeaving && live.outcome.type === "running";
 }

@@ -1,0 +1,175 @@
+/**
+ * Encrypts values with another key on their way into an engine, so that a restore into a new key
+ * ring writes each of them once. The state hash covers the values of the commands, not the stored
+ * ones, so a replay passes the same checks as without it. The exception is a command that reads a
+ * stored value (`readsValue`), which must not be applied. The history keeps values of both keys.
+ */
+import {
+  decodeRecordIn,
+  encodeRecord,
+  RECORD_HEADER_BYTES,
+  TAG_KEY,
+  TAG_VALUE,
+  valueOwner,
+} from "../../kv/index.ts";
+import type {
+  Engine,
+  EngineBatch,
+  EngineIterator,
+  EngineLoader,
+  EngineRange,
+  WriteOptions,
+} from "../engine.ts";
+
+export interface Resealer {
+  /** Decrypts a value and encrypts it with the new key. The result is valid until the next call. */
+  reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array;
+  /** How much longer a value becomes if it has the source's current key. May be negative. */
+  readonly addedBytes: number;
+}
+
+/** The state has to be built again with its original values, and re-encrypted by `rekey`. */
+export class ResealingFailed extends Error {}
+
+/** More than any record takes whose value is in the same row. */
+const RECORD_BYTES_MAX = 4096;
+
+/** Its batches and its loader throw ResealingFailed. */
+export class ResealingEngine implements Engine {
+  readonly path: string;
+  readonly #engine: Engine;
+  readonly #resealer: Resealer;
+  readonly #bytes = new Uint8Array(RECORD_BYTES_MAX);
+  /** A DataView on each row would cost as much as a decryption. */
+  readonly #scratch = { bytes: this.#bytes, view: new DataView(this.#bytes.buffer) };
+  /** Detached records, less their values. */
+  #unmatched = 0;
+
+  constructor(engine: Engine, resealer: Resealer) {
+    this.path = engine.path;
+    this.#engine = engine;
+    this.#resealer = resealer;
+  }
+
+  createBatch(): EngineBatch {
+    return new ConvertingBatch(this.#engine.createBatch(), (key, row) => this.#convert(key, row));
+  }
+
+  write(batch: EngineBatch, options: WriteOptions): void {
+    if (!(batch instanceof ConvertingBatch)) throw new TypeError("a batch of another engine");
+    this.#engine.write(batch.target, options);
+  }
+
+  createLoader(): EngineLoader {
+    const loader = this.#engine.createLoader();
+    return {
+      put: (key, row) => loader.put(key, this.#convert(key, row)),
+      finish: () => {
+        if (this.#unmatched !== 0) throw new ResealingFailed("records and values don't match");
+        loader.finish();
+      },
+    };
+  }
+
+  /** The result is valid until the next call. */
+  #convert(key: Uint8Array, row: Uint8Array): Uint8Array {
+    try {
+      if (key[0] === TAG_KEY) return this.#convertRecord(key.subarray(1), row);
+      return key[0] === TAG_VALUE ? this.#convertDetached(valueOwner(key), row) : row;
+    } catch (cause) {
+      // The value may be overwritten later. If it isn't, `rekey` reports the error.
+      throw new ResealingFailed("a value can't be re-encrypted", { cause });
+    }
+  }
+
+  /** A value stays attached or detached, because the cost of a range delete depends on that. */
+  #convertRecord(key: Uint8Array, row: Uint8Array): Uint8Array {
+    this.#bytes.set(row);
+    const record = decodeRecordIn(this.#scratch, row.length);
+    if (record.value === null) {
+      this.#unmatched += 1;
+      // In a snapshot, the value follows much later. `#convertDetached` confirms this length.
+      return encodeRecord({ ...record, valueBytes: record.valueBytes + this.#resealer.addedBytes });
+    }
+    const value = this.#resealer.reseal(key, record.value);
+    this.#bytes.set(value, RECORD_HEADER_BYTES);
+    return this.#bytes.subarray(0, RECORD_HEADER_BYTES + value.length);
+  }
+
+  #convertDetached(key: Uint8Array, sealed: Uint8Array): Uint8Array {
+    this.#unmatched -= 1;
+    const value = this.#resealer.reseal(key, sealed);
+    if (value.length === sealed.length + this.#resealer.addedBytes) return value;
+    throw new RangeError("the ID of the value's key has another length");
+  }
+
+  getMany(keys: readonly Uint8Array[], msMax?: number): readonly (Uint8Array | undefined)[] {
+    return this.#engine.getMany(keys, msMax);
+  }
+
+  iterate(range: EngineRange): EngineIterator {
+    return this.#engine.iterate(range);
+  }
+
+  deleteRange(start: Uint8Array, end: Uint8Array): void {
+    this.#engine.deleteRange(start, end);
+  }
+
+  writeBack(done: (error: unknown) => void): void {
+    this.#engine.writeBack(done);
+  }
+
+  flush(): void {
+    this.#engine.flush();
+  }
+
+  suggestFlush(): void {
+    this.#engine.suggestFlush();
+  }
+
+  approximateBytes(): number {
+    return this.#engine.approximateBytes();
+  }
+
+  close(): Promise<void> {
+    return this.#engine.close();
+  }
+}
+
+type Convert = (key: Uint8Array, row: Uint8Array) => Uint8Array;
+
+class ConvertingBatch implements EngineBatch {
+  readonly target: EngineBatch;
+  readonly canDeleteRange: boolean;
+  readonly #convert: Convert;
+
+  constructor(target: EngineBatch, convert: Convert) {
+    this.target = target;
+    this.canDeleteRange = target.canDeleteRange;
+    this.#convert = convert;
+  }
+
+  get operations(): number {
+    return this.target.operations;
+  }
+
+  get bytes(): number {
+    return this.target.bytes;
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.target.put(key, this.#convert(key, value));
+  }
+
+  delete(key: Uint8Array): void {
+    this.target.delete(key);
+  }
+
+  deleteRange(start: Uint8Array, end: Uint8Array): void {
+    this.target.deleteRange(start, end);
+  }
+
+  increment(key: Uint8Array): void {
+    this.target.increment(key);
+  }
+}
