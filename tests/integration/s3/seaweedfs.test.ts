@@ -1,12 +1,16 @@
 /** The S3 store against SeaweedFS over TLS, with faults between them. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
 import { promisify } from "node:util";
 import { openStore } from "../../../node/src/backup/stores/open-store.ts";
 import { bundleFiles, forNode } from "../../../scripts/bundle.ts";
+import { choosePort } from "../harness/ports.test-kit.ts";
 import { startS3Server } from "../harness/s3-server.test-kit.ts";
 import { testServer } from "./server-contract.test-kit.ts";
 import { testVersions } from "./versions.test-kit.ts";
@@ -70,6 +74,25 @@ test("the bundle loads the SDK on demand, reads AWS_* and leaves nothing running
   const env = { ...server.credentials, AWS_ENDPOINT_URL: server.endpoint };
   const output = await promisify(execFile)(process.execPath, ["-e", script], { cwd, env });
   assert.deepEqual({ ...output }, { stdout: `${BYTES} []\n`, stderr: "" });
+});
+
+test("a server with a private CA is reached through a proxy's tunnel", async (t) => {
+  let tunnels = 0;
+  const forwarder = createServer().on("connect", (_, socket) => {
+    tunnels += 1;
+    const upstream = connect(Number(new URL(server.endpoint).port), "127.0.0.1");
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    socket.pipe(upstream).pipe(socket);
+    t.after(() => void [socket.destroy(), upstream.destroy()]);
+  });
+  const port = await choosePort();
+  await once(forwarder.listen(port, "127.0.0.1"), "listening");
+  t.after(() => forwarder.close());
+  t.mock.property(process, "env", { HTTPS_PROXY: `http://127.0.0.1:${port}` });
+  const tunneled = openStore(server.url("faults"));
+  await tunneled.put("a", BYTES);
+  assert.deepEqual(await tunneled.get("a"), BYTES);
+  assert.ok(tunnels > 0);
 });
 
 testVersions("SeaweedFS", server);
