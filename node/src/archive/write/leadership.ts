@@ -389,6 +389,7 @@ export class Leadership {
       if (!(error instanceof ArchiveError && isFull(error))) throw error;
       return this.#beginRetention({ ...facts, isFull: true });
     });
+    await this.#log.repairSample(catalog);
   }
 
   async #beginRetention(catalog: RetentionFacts): Promise<void> {

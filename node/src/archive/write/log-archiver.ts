@@ -9,7 +9,7 @@ import { ByteWriter } from "../../codec/index.ts";
 import { type ArchiveState, fingerprintOf, shardStateFormat } from "../../kv/index.ts";
 import { type Entry, toLogIndex } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
-import { CatalogReader } from "../catalog.ts";
+import { type Catalog, CatalogReader } from "../catalog.ts";
 import {
   createId,
   directoryOf,
@@ -67,6 +67,7 @@ export class LogArchiver {
   #queue: Promise<unknown> = Promise.resolve();
   /** Of the last state sample. */
   #fingerprint = "";
+  #sample: { readonly path: string; readonly plain: Uint8Array } | null = null;
   #isInGap = false;
   /** The checkpoint at which this leader began. */
   readonly #startIndex: number;
@@ -105,6 +106,13 @@ export class LogArchiver {
     const done = this.#queue.then(run, run);
     this.#queue = done;
     return done;
+  }
+
+  /** Stores the last state sample again if it isn't listed. Without it, no later point restores. */
+  async repairSample({ directory, samples }: Catalog): Promise<void> {
+    const own = this.#sample;
+    if (own !== null && !samples.some((one) => samplePath(directory, one) === own.path))
+      await this.#setup.uploader.put(own.path, own.plain);
   }
 
   get #state(): StateSummary {
@@ -151,7 +159,9 @@ export class LogArchiver {
       since: { index: this.index, ...this.point },
       shards,
     };
-    await uploader.put(samplePath(uploader.directory, sample), encode(shardStateFormat, sharding));
+    const plain = encode(shardStateFormat, sharding);
+    await uploader.put(samplePath(uploader.directory, sample), plain);
+    this.#sample = { path: samplePath(uploader.directory, sample), plain };
     this.#fingerprint = fingerprintOf(sharding);
     this.#events.onSample(sample);
   }
