@@ -511,7 +511,10 @@ export class KvNode implements NodeService {
     const archiver = new Archiver({
       clusterId: recovered.identity.clusterId,
       shard: Math.max(0, config.sharding.shard),
-      ...(shards && { askHome: (action) => shards.askHome(action) }),
+      ...(shards && {
+        askHome: (action) => shards.askHome(action),
+        askOthers: (action) => shards.askOthers(action),
+      }),
       options: config.backup,
       destination,
       replica,

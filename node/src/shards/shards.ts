@@ -126,6 +126,16 @@ export class Shards implements Router, OtherShards {
     return JSON.parse(await topology.home.callLeader("backup", action, deadline));
   }
 
+  /** Like `askHome`, from shard 0 to all further shards. Any other shard gets no reports. */
+  async askOthers<Report>(action: string): Promise<readonly Report[]> {
+    const { topology } = this;
+    topology.connect();
+    const deadline = topology.deadline(BACKGROUND_MS);
+    const others = this.setup.shard === 0 ? this.#others : [];
+    const reports = others.map((shard) => shard.callLeader("backup", action, deadline));
+    return (await Promise.all(reports)).map((report) => JSON.parse(report));
+  }
+
   /** Known to the leader of shard 0. */
   get hotspots(): readonly Hotspot[] {
     // The surveys end when the last other shard leaves.

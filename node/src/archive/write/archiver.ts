@@ -10,7 +10,7 @@ import { createId, directoryOf } from "../names.ts";
 import { advertised, isOngoing, restrict } from "../periods.ts";
 import { Leadership, type LeadershipStatus, POLL_MS, REPORTED_MAX } from "./leadership.ts";
 import { keysNeeded } from "./needed-keys.ts";
-import type { ArchiverSetup, HomeTimeline } from "./setup.ts";
+import type { ArchiverSetup, HomeTimeline, ShardClaim } from "./setup.ts";
 import { Task } from "./task.ts";
 import { beginTimeline, propose } from "./tenure.ts";
 import { WriteHold } from "./write-hold.ts";
@@ -21,7 +21,7 @@ const FLUSH_MS = 2000;
 /** After this time, the next leader has archived what a former one has left. */
 const HANDOVER_MS = 15_000;
 
-/** `timeline` and `branch` are what the other shards ask of shard 0. */
+/** `timeline` and `branch` are what the shards ask of each other. */
 export const BACKUP_ACTIONS = [
   "status",
   "flush",
@@ -35,8 +35,7 @@ export const BACKUP_ACTIONS = [
 export type BackupAction = (typeof BACKUP_ACTIONS)[number];
 
 /** A leader's response to an action. */
-export interface ShardReport {
-  readonly status: ShardBackupStatus;
+export interface ShardReport extends ShardClaim {
   /** The shard's directory in the archive. */
   readonly directory: string;
   /** Only from shard 0, once it has begun a timeline. */
@@ -177,6 +176,7 @@ export class Archiver {
     const { timeline, inheritedShards = [], isReplaced = false } = own ?? {};
     return {
       status,
+      isConfirmed,
       directory: directoryOf(timeline?.id ?? clusterId),
       home: timeline && shard === 0 ? { timeline, inheritedShards, isReplaced, isConfirmed } : null,
       otherTimelines: (neighbors?.active ?? []).map(({ id, name, namespace }) => ({

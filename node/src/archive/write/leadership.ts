@@ -137,9 +137,9 @@ export class Leadership {
     if (this.#tasks.log.problem !== null) return;
     const { runtime } = this.#setup;
     const endMs = runtime.monotonicMs() + waitMs;
-    const isAcquiring = (): boolean => !this.tenure.isConfirmed && this.#tasks.log.isRunning;
+    const isAcquiring = (): boolean => !this.tenure.isAcquired && this.#tasks.log.isRunning;
     while (isAcquiring() && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
-    if (!this.tenure.isConfirmed) return;
+    if (!this.tenure.isAcquired) return;
     const leftMs = Math.max(0, endMs - runtime.monotonicMs());
     await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
@@ -154,15 +154,15 @@ export class Leadership {
       size,
       growth: this.#logBytes.growth + Math.max(0, size - this.#logBytes.size),
     };
-    const { isVerified, isConfirmed } = this.tenure;
+    const { isVerified, isAcquired } = this.tenure;
     const isCanceling = archive.cancellation !== this.#log.cancellation;
     const isUploadDue =
-      !isConfirmed ||
+      !isAcquired ||
       isCanceling ||
       (this.#flushIndex ?? 0) > this.#log.index ||
       this.#logBytes.growth >= options.objectBytes;
     const hasBacklog = replica.status().state.appliedIndex > this.#log.index;
-    if (hasBacklog || !isConfirmed || log.problem !== null)
+    if (hasBacklog || !isAcquired || log.problem !== null)
       log.runAfter(isUploadDue ? 0 : options.intervalMs, () => this.#uploadLog());
     if (archive.cancellation !== "" && !isCanceling)
       this.#tasks.resume.runAfter(0, () => this.#resume(archive.cancellation));
@@ -181,7 +181,7 @@ export class Leadership {
     list.runAfter(runtime.monotonicMs() >= this.#scanDueAtMs ? 0 : options.checkpointMs, () =>
       this.#list(),
     );
-    if (isConfirmed && log.problem === null && this.#isFullDue())
+    if (isAcquired && log.problem === null && this.#isFullDue())
       full.runAfter(0, () => this.#uploadFull(archive));
     if (this.#retention !== null) this.#tasks.delete.runAfter(0, () => this.#deleteObsolete());
   }
@@ -251,7 +251,7 @@ export class Leadership {
   async #uploadLog(): Promise<void> {
     this.#logBytes.growth = 0;
     try {
-      if (!this.tenure.isConfirmed) await this.tenure.acquire();
+      if (!this.tenure.isAcquired) await this.tenure.acquire();
       await this.#log.flush();
     } catch (error) {
       // A branch isn't a failure. Another Leadership takes over at the next tick.

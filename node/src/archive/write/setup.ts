@@ -1,5 +1,5 @@
 /** The dependencies and settings of the archiver. */
-import type { StoreName } from "@kvcluster/protocol";
+import type { ShardBackupStatus, StoreName } from "@kvcluster/protocol";
 import type { Timeline } from "../../kv/index.ts";
 import type { ReplicaService, Runtime, SealingKeys, Storage } from "../../replica/index.ts";
 import type { Archive, RecoverableKey } from "../ports.ts";
@@ -32,7 +32,14 @@ export interface HomeTimeline {
   readonly timeline: Timeline;
   readonly inheritedShards: readonly string[];
   readonly isReplaced: boolean;
-  /** Whether it has claimed the timeline, and can upload. */
+  /** Whether it has claimed the timeline. */
+  readonly isConfirmed: boolean;
+}
+
+/** What shard 0 needs from the report of a further shard. */
+export interface ShardClaim {
+  readonly status: ShardBackupStatus;
+  /** Whether the leader has claimed the shard's directory. */
   readonly isConfirmed: boolean;
 }
 
@@ -45,6 +52,8 @@ export interface ArchiverSetup {
    * further shard of a store. @throws ReplicaError
    */
   askHome?(action: "timeline" | "branch"): Promise<{ readonly home: HomeTimeline | null } | null>;
+  /** On shard 0: sends an action to the leaders of all further shards. @throws ReplicaError */
+  askOthers?(action: "timeline"): Promise<readonly ShardClaim[]>;
   readonly options: ArchiverOptions;
   /** null: backups are off. */
   readonly destination: Destination | null;

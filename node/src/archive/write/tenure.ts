@@ -6,7 +6,7 @@
  * other and branches, without a conditional write. history.ts decides what a listing means.
  */
 import type { ArchiveState, ArchiveStep, Timeline } from "../../kv/index.ts";
-import { codeOf } from "../../shards/index.ts";
+import { codeOf, Deadline, sleep } from "../../shards/index.ts";
 import { type Catalog, findLastSegment, lastIndexOf, listMarkers } from "../catalog.ts";
 import { branchOf, decide, predecessorsOf, revisionAbove, type Tail } from "../history.ts";
 import { fencesOf } from "../markers.ts";
@@ -27,6 +27,7 @@ import type { Uploader } from "./uploader.ts";
 
 /** A check reads at most this many fences, and the markers of this many timelines. */
 const FENCES_MAX = 16;
+const SHARDS_POLL_MS = 100;
 
 export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<unknown> {
   return replica.propose({ type: "archive", step }, PROPOSAL_MS);
@@ -67,11 +68,15 @@ function superseded(why: string): ArchiveError {
   return new ArchiveError("NO_LEADER", why);
 }
 
+function unverified(shard: number): ArchiveError {
+  return new ArchiveError("SHARD_UNAVAILABLE", `waiting for shard ${shard} to verify the archive`);
+}
+
 export class Tenure {
   readonly writer: string;
   /** The archive was found to be this cluster's own. Until then, nothing may be deleted. */
   isVerified = false;
-  /** Until then, nothing may be uploaded. */
+  /** It has claimed its directory, and has found no rival. */
   isConfirmed = false;
   /** Set while the leader may neither continue nor branch. */
   rejection: ArchiveError | null = null;
@@ -85,6 +90,7 @@ export class Tenure {
   readonly #term: number;
   readonly #timeline: string;
   readonly #authentic = new Set<string>();
+  #haveShardsFollowed = false;
 
   constructor(setup: EnabledSetup & { readonly uploader: Uploader }, { timeline }: ArchiveState) {
     this.#setup = setup;
@@ -93,8 +99,18 @@ export class Tenure {
     this.writer = createId(this.#term, () => setup.runtime.random());
   }
 
+  /** Until then, nothing may be uploaded. */
+  get isAcquired(): boolean {
+    return this.isConfirmed && this.#haveShardsFollowed;
+  }
+
   /** Verifies the archive's tail, and claims the timeline. It can be repeated after an error. */
   async acquire(): Promise<void> {
+    if (!this.isConfirmed) await this.#claim();
+    await this.#awaitShards();
+  }
+
+  async #claim(): Promise<void> {
     const { uploader, destination, runtime } = this.#setup;
     const revisionMin = await this.check("tail");
     this.isVerified = true;
@@ -113,6 +129,25 @@ export class Tenure {
     await this.check("tail");
     await mark("confirmed");
     this.isConfirmed = true;
+  }
+
+  /**
+   * Shard 0 uploads only after all further shards have claimed their directories. Until then, those
+   * may belong to another copy of the store, and a restore would mix the two histories.
+   */
+  async #awaitShards(): Promise<void> {
+    const { askOthers, runtime } = this.#setup;
+    const deadline = new Deadline(runtime, PROPOSAL_MS);
+    while (!this.#haveShardsFollowed) {
+      const reports = (await askOthers?.("timeline")) ?? [];
+      const waiting = reports.find((one) => one.status.isEnabled && !one.isConfirmed)?.status;
+      if (waiting === undefined) this.#haveShardsFollowed = true;
+      else if (!deadline.hasPassed) await sleep(runtime, SHARDS_POLL_MS);
+      else throw unverified(waiting.shard);
+    }
+    // A shard may have made the store branch, and then have claimed its part of the new timeline.
+    if (!this.isConfirmed || this.#archive.writers.at(-1)?.id !== this.writer)
+      throw superseded("the timeline has changed");
   }
 
   /**
@@ -254,7 +289,7 @@ export class Tenure {
       await propose(this.#setup, { type: "fence" });
     if (!home?.isConfirmed) {
       if (this.isConfirmed) return home;
-      throw new ArchiveError("SHARD_UNAVAILABLE", "waiting for shard 0 to verify the archive");
+      throw unverified(0);
     }
     const { id: timeline, origin, firstRevision } = home.timeline;
     const isInherited = home.inheritedShards.includes(clusterId);

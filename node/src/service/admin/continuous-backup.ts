@@ -55,6 +55,7 @@ export class ContinuousBackup {
       response: Type.Unsafe(
         Type.Object({
           status: shardBackupStatusSchema,
+          isConfirmed: Type.Boolean(),
           directory: Type.String(),
           home: Type.Unknown(),
           otherTimelines: Type.Array(Type.Unknown()),
