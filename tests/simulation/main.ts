@@ -6,8 +6,10 @@
  *   node tests/simulation/main.ts --from 1 --count 50
  *   node tests/simulation/main.ts --sharded          any of these, with three shards
  *   node tests/simulation/main.ts --archived         any of these, with continuous backups
+ *   node tests/simulation/main.ts --branching        any of these, with histories that branch
  */
 import { parseArgs } from "node:util";
+import { BranchingSimulation } from "./branching/simulation.test-kit.ts";
 import { describeFailure, replayCommand, Tally } from "./report.test-kit.ts";
 import { ShardedSimulation } from "./sharding/simulation.test-kit.ts";
 import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
@@ -21,6 +23,7 @@ interface Arguments {
   readonly events: number;
   readonly isSharded: boolean;
   readonly isArchived: boolean;
+  readonly isBranching: boolean;
   readonly keepGoing: boolean;
   /** One line for each seed. */
   readonly verbose: boolean;
@@ -37,6 +40,7 @@ function readArguments(): Arguments {
       "keep-going": { type: "boolean", default: false },
       sharded: { type: "boolean", default: false },
       archived: { type: "boolean", default: false },
+      branching: { type: "boolean", default: false },
       verbose: { type: "boolean", default: false },
     },
   });
@@ -49,6 +53,7 @@ function readArguments(): Arguments {
     events: Number(values.events),
     isSharded: values.sharded,
     isArchived: values.archived,
+    isBranching: values.branching,
     keepGoing: values["keep-going"],
     verbose: values.verbose,
   };
@@ -64,8 +69,9 @@ function describeRun({ seed, steps, simulatedUs, traceHash }: Outcome): string {
 function play(
   system: System,
   seed: number,
-  { isSharded, isArchived }: Arguments,
+  { isSharded, isArchived, isBranching }: Arguments,
 ): Promise<Outcome> {
+  if (isBranching) return new BranchingSimulation(system, seed).run();
   return new (isSharded ? ShardedSimulation : Simulation)(system, seed, { isArchived }).run();
 }
 
@@ -92,8 +98,7 @@ async function playMany(system: System, wanted: Arguments): Promise<number> {
     if (!wanted.keepGoing) break;
   }
   console.log(tally.report());
-  for (const seed of tally.failed)
-    console.log(`failed: ${replayCommand(seed, wanted.isSharded, wanted.isArchived)}`);
+  for (const seed of tally.failed) console.log(`failed: ${replayCommand(seed, wanted)}`);
   return tally.failed.length === 0 ? 0 : 1;
 }
 

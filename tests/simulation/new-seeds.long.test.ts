@@ -14,7 +14,7 @@ test("sharded stores keep every guarantee with new seeds", () =>
     `--seconds=${60 * minutes}`,
   ));
 
-for (const flags of [["--archived"], ["--archived", "--sharded"]]) {
+for (const flags of [["--archived"], ["--archived", "--sharded"], ["--branching"]]) {
   test(`archives keep every guarantee with new seeds: ${flags.join(" ")}`, () =>
     runScript("tests/simulation/main.ts", ...flags, `--from=${seed}`, `--seconds=${30 * minutes}`));
 }

@@ -1,12 +1,18 @@
 /** Prints the totals of many runs, and describes a failed seed. */
 import { Coverage } from "./checks/coverage.test-kit.ts";
+import type { Scenario } from "./simulator/scenario.test-kit.ts";
 import type { Outcome } from "./simulator/simulation.test-kit.ts";
 
 /** What a failed seed says: the promise, the last events, and the one command that replays it. */
 const EVENTS_SHOWN = 120;
 
-export function replayCommand(seed: number, isSharded: boolean, isArchived = false): string {
-  const flags = `${isSharded ? " --sharded" : ""}${isArchived ? " --archived" : ""}`;
+export function replayCommand(
+  seed: number,
+  { isSharded, isArchived, isBranching }: Partial<Scenario> & { readonly isSharded: boolean },
+): string {
+  const flags = isBranching
+    ? " --branching"
+    : `${isSharded ? " --sharded" : ""}${isArchived ? " --archived" : ""}`;
   return `node tests/simulation/main.ts --seed ${seed}${flags}`;
 }
 
@@ -23,7 +29,7 @@ export function describeFailure(outcome: Outcome, events: number = EVENTS_SHOWN)
     `the last ${lines.length} of ${trace.count} events:`,
     ...lines,
     `${violation.message.split("\n")[0]}`,
-    `replay with: ${replayCommand(seed, outcome.isSharded, scenario.isArchived)}`,
+    `replay with: ${replayCommand(seed, { ...scenario, isSharded: outcome.isSharded })}`,
   ].join("\n");
 }
 

@@ -7,6 +7,7 @@ import { pathToFileURL } from "node:url";
 export type KvModule = typeof import("../../node/src/kv/index.ts");
 type ArchiveModule = typeof import("../../node/src/archive/index.ts");
 type ArchivedStateModule = typeof import("../../node/src/storage/archived-state.ts");
+type MvccModule = typeof import("../../node/src/mvcc/index.ts");
 type RaftModule = typeof import("../../node/src/raft/index.ts");
 type ReplicaModule = typeof import("../../node/src/replica/index.ts");
 type ShardsModule = typeof import("../../node/src/shards/index.ts");
@@ -19,6 +20,7 @@ export type PeerCodec = PeerCodecModule & SegmentModule & SnapshotFramesModule;
 export interface System {
   readonly archive: ArchiveModule & ArchivedStateModule;
   readonly kv: KvModule;
+  readonly mvcc: MvccModule;
   readonly raft: RaftModule;
   readonly replica: ReplicaModule;
   readonly shards: ShardsModule;
@@ -39,6 +41,7 @@ export async function loadSystem(source: string): Promise<System> {
       ...(await load<ArchivedStateModule>("storage/archived-state.ts")),
     },
     kv: await load<KvModule>("kv/index.ts"),
+    mvcc: await load<MvccModule>("mvcc/index.ts"),
     raft: await load<RaftModule>("raft/index.ts"),
     replica: await load<ReplicaModule>("replica/index.ts"),
     shards: await load<ShardsModule>("shards/index.ts"),

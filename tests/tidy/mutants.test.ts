@@ -21,6 +21,7 @@ test("every edit of a mutant fits its source file exactly once", async () => {
 test("every mutant names a test, or properties of the simulation, that exist", () => {
   const simulator = listFiles(
     "tests/simulation/archiver/*.ts",
+    "tests/simulation/branching/*.ts",
     "tests/simulation/checks/*.ts",
     "tests/simulation/simulator/*.ts",
     "tests/simulation/sharding/*.ts",

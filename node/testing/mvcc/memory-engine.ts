@@ -77,6 +77,14 @@ export class MemoryEngine implements Engine {
     return survivor;
   }
 
+  /** An independent engine with everything that was written so far. */
+  copy(): MemoryEngine {
+    const copy = new MemoryEngine(this.path);
+    copy.#durable = this.#tree.clone();
+    copy.#tree = this.#tree.clone();
+    return copy;
+  }
+
   /** Damages the disk: the stored bytes of `key` become `value`, unnoticed. For tests. */
   overwrite(key: Uint8Array, value: Uint8Array): void {
     this.#tree.set(toText(key), Uint8Array.from(value));

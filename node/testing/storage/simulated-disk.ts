@@ -3,7 +3,7 @@
  * was not synced in both; a killed process loses nothing that it had written.
  */
 
-import type { Engine } from "../../src/mvcc/index.ts";
+import { type Engine, StateMachine } from "../../src/mvcc/index.ts";
 import type { Identity } from "../../src/replica/index.ts";
 import {
   type BootstrapRequest,
@@ -12,9 +12,11 @@ import {
   joinMember,
 } from "../../src/storage/data-dir/bootstrap.ts";
 import {
+  createMember,
   logDirectory,
   MEMBER_DIRECTORY,
   readMember,
+  stateName,
   UNFINISHED_MEMBER_DIRECTORY,
 } from "../../src/storage/data-dir/member-files.ts";
 import type { LogOptions } from "../../src/storage/log/log.ts";
@@ -66,6 +68,15 @@ export class SimulatedStates implements StateDirectories {
   discard(_engine: Engine, name: string, done: () => void): void {
     this.remove(name);
     done();
+  }
+
+  /** Stores a copy of an engine. */
+  add(name: string, engine: MemoryEngine): void {
+    this.#engines.set(name, engine.copy());
+  }
+
+  copyTo(target: SimulatedStates): void {
+    for (const [name, engine] of this.#engines) target.add(name, engine);
   }
 
   remove(name: string): void {
@@ -130,6 +141,26 @@ export class SimulatedDisk {
 
   join(record: JoinRecord): Identity {
     return joinMember(this.files, SIMULATED_ROOT, { ...record, log: this.#logOptions() });
+  }
+
+  /** Like `restoreMember`: the log begins after a state that `forceNewCluster` has prepared. */
+  restore(identity: Identity, engine: MemoryEngine): void {
+    const { appliedIndex: index, appliedTerm: term } = StateMachine.open(engine).summary;
+    this.states.add(stateName(1), engine);
+    createMember(this.files, SIMULATED_ROOT, {
+      identity,
+      provisional: { members: [] },
+      hardState: { currentTerm: term, votedFor: null },
+      entries: [],
+      base: { index, term },
+      log: this.#logOptions(),
+    });
+  }
+
+  /** Like a volume snapshot: the blank `target` gets everything that was written so far. */
+  copyTo(target: SimulatedDisk): void {
+    this.files.copyTo(target.files, SIMULATED_ROOT);
+    this.states.copyTo(target.states);
   }
 
   /** Power fails. The store on it must be dead already or die with it. */

@@ -114,6 +114,25 @@ export class SimulatedFiles implements Files {
     this.#file(path).flipBit(offset, bit);
   }
 
+  /** Durably copies the contents of a directory, synced or not, to the same path in `target`. */
+  copyTo(target: Files, directory: string): void {
+    for (const [name, node] of this.#directory(directory).names) {
+      const path = `${directory}/${name}`;
+      if (node.type === "directory") {
+        target.makeDirectory(path);
+        this.copyTo(target, path);
+        continue;
+      }
+      const bytes = new Uint8Array(node.size);
+      node.read(bytes, 0);
+      const file = target.create(path);
+      file.write([bytes], 0);
+      file.sync();
+      file.close();
+    }
+    target.syncDirectory(directory);
+  }
+
   create(path: string): OpenFile {
     const { directory, name } = this.#parent(path);
     if (directory.names.has(name)) throw ioError(`create ${path}`, systemError("EEXIST"));

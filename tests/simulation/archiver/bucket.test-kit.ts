@@ -24,24 +24,30 @@ export interface Surroundings {
   readonly failed: (error: unknown) => void;
 }
 
+export type BucketClient = Pick<NodeProcess, "host" | "isAlive" | "later">;
+
 export const LATE_US_MAX = 1_500_000;
 
 export class Bucket {
   /** For the checks, which take no simulated time. */
-  readonly contents: MemoryStore = new MemoryStore();
+  readonly contents: MemoryStore;
   /** Every path that was ever stored. */
   readonly history: string[] = [];
   /** Stored although the put failed, so a leader may not know of them. */
   readonly latePuts: Set<string> = new Set();
   isFaulty = false;
+  /** The last request that failed or was slow had ended by then. */
+  troubledUntilUs: number = Number.NEGATIVE_INFINITY;
   readonly #world: Surroundings;
   readonly #latencyUs: number;
   readonly #failureChance: number;
   readonly #directories: Set<string> | null;
   readonly #untilUs = { outage: 0, slowness: 0, "denied deletes": 0 };
 
-  constructor(world: Surroundings) {
+  /** @param contents given: this is another route to them, with faults of its own */
+  constructor(world: Surroundings, contents: MemoryStore = new MemoryStore()) {
     const { random } = world;
+    this.contents = contents;
     this.#world = world;
     this.#latencyUs = random.pick([500, 3000, 10_000]);
     this.#failureChance = random.pick([0, 0.02, 0.1]);
@@ -55,7 +61,15 @@ export class Bucket {
     this.#untilUs[fault] = queue.nowUs + random.exponential(1_500_000);
   }
 
-  connect(from: NodeProcess): ObjectStore {
+  beginOutage(forUs: number): void {
+    this.#untilUs.outage = this.#world.queue.nowUs + forUs;
+  }
+
+  beginSlowness(forUs: number): void {
+    this.#untilUs.slowness = this.#world.queue.nowUs + forUs;
+  }
+
+  connect(from: BucketClient): ObjectStore {
     return {
       put: (path, bytes) => this.#send(from, ["put", path], () => this.#put(path, bytes)),
       get: (path) => this.#send(from, ["get", path], () => this.contents.get(path)),
@@ -79,7 +93,7 @@ export class Bucket {
   }
 
   #send<T>(
-    from: NodeProcess,
+    from: BucketClient,
     [call, path]: readonly [keyof ObjectStore, string],
     effect: () => Promise<T>,
   ): Promise<T> {
@@ -87,8 +101,13 @@ export class Bucket {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     if (!from.isAlive) return promise;
     const lasts = (untilUs: number): boolean => this.isFaulty && queue.nowUs < untilUs;
-    const delayUs = (): number =>
-      random.exponential(lasts(this.#untilUs.slowness) ? 150_000 : this.#latencyUs);
+    const delayUs = (): number => {
+      const isSlow = lasts(this.#untilUs.slowness);
+      const us = random.exponential(isSlow ? 150_000 : this.#latencyUs);
+      if (isSlow || isDenied || isLate)
+        this.troubledUntilUs = Math.max(this.troubledUntilUs, queue.nowUs + us);
+      return us;
+    };
     const isDenied =
       lasts(this.#untilUs.outage) || (call === "delete" && lasts(this.#untilUs["denied deletes"]));
     const isLate = this.isFaulty && random.chance(this.#failureChance);

@@ -52,7 +52,7 @@ export interface Truth {
   ): readonly { readonly revision: number; readonly record: KvRecord | undefined }[];
 }
 
-function recordsOf(engine: Engine): Map<string, KvRecord> {
+export function recordsOf(engine: Engine): Map<string, KvRecord> {
   const rows = engine.iterate({ start: Uint8Array.of(TAG_KEY), end: Uint8Array.of(TAG_KEY + 1) });
   const records = new Map<string, KvRecord>();
   for (let [row] = rows.next(1); row !== undefined; [row] = rows.next(1))

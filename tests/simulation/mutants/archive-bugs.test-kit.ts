@@ -1,5 +1,6 @@
 /** Each breaks one rule of continuous backups. */
 import { PROPERTIES } from "../archiver/restores.test-kit.ts";
+import { PROPERTIES as BRANCHING, type BranchingScenario } from "../branching/world.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
 import { type BySimulation, byUnit, type Mutant } from "./mutant.test-kit.ts";
 
@@ -12,6 +13,20 @@ function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation 
     properties: names.map((name) => PROPERTIES[name]),
     scenario: { ...single, isArchived: true, faults: [], conditions: calmConditions },
     seedsMax: 40,
+  };
+}
+
+const oneHistory = "one history, ADR 16";
+
+function whenBranching(
+  scenario: Partial<BranchingScenario>,
+  ...names: readonly (keyof typeof BRANCHING)[]
+): BySimulation {
+  return {
+    suite: "simulation",
+    properties: names.map((name) => BRANCHING[name]),
+    scenario: { isBranching: true, shards: 1, votersWanted: 1, ...scenario },
+    seedsMax: 300,
   };
 }
 
@@ -52,5 +67,122 @@ export const archiveBugs: readonly Mutant[] = [
       "node/src/archive/read/layout.test.ts",
       "a forgotten release goes to its target, not to a canceled or a later copy",
     ),
+  },
+  {
+    bug: "a rolled-back disk uploads a second history into its timeline",
+    seenIn: oneHistory,
+    edits: [
+      {
+        file: "archive/history.ts",
+        find: "const reason = findDivergence(tail, position);",
+        replace: "const reason = null;",
+      },
+    ],
+    caughtBy: whenBranching({ events: ["rollback"] }, "restorable", "exact", "stays"),
+  },
+  {
+    bug: "a leader doesn't look for a clone after an upload",
+    seenIn: oneHistory,
+    edits: [
+      { file: "archive/write/log-archiver.ts", find: "await this.#events.verify();", replace: "" },
+    ],
+    caughtBy: whenBranching(
+      { events: ["rival clone"], thinkUs: 1_000_000 },
+      "restorable",
+      "exact",
+      "stays",
+    ),
+  },
+  {
+    bug: "a clone's shard 0 uploads beside the original's other shards",
+    seenIn: oneHistory,
+    edits: [
+      {
+        file: "archive/write/tenure.ts",
+        find: "#haveShardsFollowed = false",
+        replace: "#haveShardsFollowed = true",
+      },
+    ],
+    caughtBy: whenBranching({ events: ["rival clone"], shards: 2 }, "exact"),
+  },
+  {
+    bug: "a recovery uses the survivor although the archive is ahead",
+    seenIn: oneHistory,
+    edits: [
+      {
+        file: "archive/history.ts",
+        find: 'isAhead ? "branch" : "continue"',
+        replace: '"continue"',
+      },
+    ],
+    caughtBy: whenBranching({ events: ["lost quorum"] }, "newest"),
+  },
+  {
+    bug: "a replaced primary that has lost its disks is restored writable",
+    seenIn: oneHistory,
+    edits: [
+      {
+        file: "archive/history.ts",
+        find: "return fencesOver(history, store).length > 0;",
+        replace: "return false;",
+      },
+    ],
+    caughtBy: whenBranching({ events: ["forced promotion"] }, "replaced"),
+  },
+  {
+    bug: "a replaced primary accepts writes before it has listed the archive",
+    seenIn: oneHistory,
+    edits: [
+      { file: "archive/write/write-hold.ts", find: "setup.destination === null", replace: "true" },
+    ],
+    caughtBy: whenBranching({ events: ["forced promotion"] }, "replaced"),
+  },
+  {
+    bug: "a canceled demotion ends before that is archived",
+    seenIn: oneHistory,
+    edits: [
+      {
+        file: "archive/write/archiver.ts",
+        find: "archive === undefined || isCopy",
+        replace: "true",
+      },
+    ],
+    caughtBy: whenBranching({ events: ["canceled switch"] }, "lossless"),
+  },
+  {
+    bug: "a canceled demotion ends without a look for a standby's fence",
+    seenIn: oneHistory,
+    edits: [
+      { file: "archive/write/log-archiver.ts", find: "await this.#events.verify();", replace: "" },
+      {
+        file: "archive/write/leadership.ts",
+        find: 'await this.tenure.check("lineage");',
+        replace: "",
+      },
+    ],
+    caughtBy: whenBranching({ events: ["canceled switch"] }, "lossless"),
+  },
+  {
+    bug: "a standby ignores the fence of another one",
+    seenIn: oneHistory,
+    edits: [{ file: "archive/history.ts", find: "id !== standby", replace: "false" }],
+    caughtBy: whenBranching({ events: ["switch"] }, "oneStandby"),
+  },
+  {
+    bug: "a restore's first revision ignores the other timelines",
+    seenIn: oneHistory,
+    edits: [
+      {
+        file: "archive/history.ts",
+        find: "return history.flatMap(({ firstRevision,",
+        replace: "return history.slice(0, 1).flatMap(({ firstRevision,",
+      },
+      {
+        file: "archive/history.ts",
+        find: "isBehind ? revisionAbove(firsts, nowMs) : 0",
+        replace: "0",
+      },
+    ],
+    caughtBy: whenBranching({ events: ["restore"], clockErrorMs: 3_600_000 }, "forward"),
   },
 ];

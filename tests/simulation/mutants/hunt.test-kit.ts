@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { BranchingSimulation } from "../branching/simulation.test-kit.ts";
 import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
 import { Simulation } from "../simulator/simulation.test-kit.ts";
 import { loadSystem } from "../system.test-kit.ts";
@@ -29,10 +30,15 @@ export async function assertCaught(t: TestContext, mutant: Mutant): Promise<void
   t.diagnostic(`${mutant.caughtBy.suite}: ${by}, ${after}`);
 }
 
+function simulatorOf({ isSharded, scenario }: BySimulation) {
+  if (scenario.isBranching) return BranchingSimulation;
+  return isSharded ? ShardedSimulation : Simulation;
+}
+
 async function simulate(root: string, expected: BySimulation): Promise<Caught> {
   const system = await loadSystem(join(root, "node/src"));
   const first = expected.firstSeed ?? 1;
-  const Simulator = expected.isSharded ? ShardedSimulation : Simulation;
+  const Simulator = simulatorOf(expected);
   let steps = 0;
   for (let seed = first; seed < first + expected.seedsMax; seed += 1) {
     const { violation, ...run } = await new Simulator(system, seed, expected.scenario).run();

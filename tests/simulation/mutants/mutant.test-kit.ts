@@ -2,7 +2,7 @@
  * A historic bug, put back into a copy of the shipped source: the shipped code has no switch for
  * any of it. Every mutant says which suite must notice it.
  */
-import type { Scenario } from "../simulator/scenario.test-kit.ts";
+import type { BranchingScenario } from "../branching/world.test-kit.ts";
 
 export interface Edit {
   /** Below node/src. */
@@ -20,7 +20,7 @@ export interface BySimulation {
   /** One of these properties must be violated within `seedsMax` seeds. */
   readonly properties: readonly string[];
   /** What the runs must play, beside what their seed draws. */
-  readonly scenario: Partial<Scenario>;
+  readonly scenario: Partial<BranchingScenario>;
   readonly seedsMax: number;
   /** Where a bug shows seldom: a seed that showed it soon. Default 1. */
   readonly firstSeed?: number;

@@ -9,7 +9,7 @@ import type {
   ShardNetwork,
 } from "../../../node/src/shards/index.ts";
 import type { Network } from "../simulator/network.test-kit.ts";
-import type { NodeProcess } from "../simulator/process.test-kit.ts";
+import type { NodeProcess, ProcessWatch } from "../simulator/process.test-kit.ts";
 
 const RETRANSMIT_US = 200_000;
 /** The share of lost packets that break their connection. */
@@ -18,14 +18,14 @@ const BREAKS_PER_LOSS = 0.05;
 class Socket implements Channel {
   peer: Socket | null = null;
   readonly #network: Network;
-  readonly #process: NodeProcess;
+  readonly #process: NodeProcess<ProcessWatch>;
   /** null: the end of the stream. */
   readonly #inFlight: (Uint8Array | null)[] = [];
   #handlers: ChannelHandlers | null = null;
   #isClosed = false;
   #isStalled = false;
 
-  constructor(network: Network, nodeProcess: NodeProcess) {
+  constructor(network: Network, nodeProcess: NodeProcess<ProcessWatch>) {
     this.#network = network;
     this.#process = nodeProcess;
   }
@@ -89,13 +89,16 @@ class Socket implements Channel {
 
 export class Links {
   readonly #network: Network;
-  readonly #servers = new Map<string, { nodeProcess: NodeProcess; accept: ChannelAcceptor }>();
+  readonly #servers = new Map<
+    string,
+    { nodeProcess: NodeProcess<ProcessWatch>; accept: ChannelAcceptor }
+  >();
 
   constructor(network: Network) {
     this.#network = network;
   }
 
-  plugIn(nodeProcess: NodeProcess): ShardNetwork {
+  plugIn(nodeProcess: NodeProcess<ProcessWatch>): ShardNetwork {
     return {
       serve: (accept) => void this.#servers.set(nodeProcess.host, { nodeProcess, accept }),
       connect: ({ peerAddress }, accept) =>
@@ -106,7 +109,7 @@ export class Links {
     };
   }
 
-  #connect(from: NodeProcess, host: string, accept: ChannelAcceptor): string | null {
+  #connect(from: NodeProcess<ProcessWatch>, host: string, accept: ChannelAcceptor): string | null {
     const network = this.#network;
     const server = this.#servers.get(host);
     if (server?.nodeProcess.isServing !== true) return "refused";

@@ -46,7 +46,7 @@ export interface ShardNode {
 }
 
 /** The shipped port, without the scheduler and the batching of gets, which use real timers. */
-function localPort(
+export function localPort(
   driver: ReplicaService,
   runtime: Runtime,
   onError: (error: unknown) => never,

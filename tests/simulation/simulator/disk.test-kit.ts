@@ -7,11 +7,17 @@ import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { Member, NodeId } from "../../../node/src/raft/index.ts";
 import type { Identity } from "../../../node/src/replica/index.ts";
 import type { BootstrapRequest } from "../../../node/src/storage/data-dir/bootstrap.ts";
+import { LogAndState } from "../../../node/src/storage/log-and-state.ts";
 import type { StorageOptions } from "../../../node/src/storage/options.ts";
-import type { SimulatedDisk, SimulatedStorage } from "../../../node/testing/storage/simulated.ts";
+import type { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
+import {
+  SIMULATED_ROOT,
+  type SimulatedDisk,
+  type SimulatedStorage,
+} from "../../../node/testing/storage/simulated.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
-import { type NodeProcess, ProcessEnded } from "./process.test-kit.ts";
+import { type NodeProcess, ProcessEnded, type ProcessWatch } from "./process.test-kit.ts";
 
 export interface DiskSetup {
   readonly system: System;
@@ -26,7 +32,7 @@ export interface DiskSetup {
 
 /** A process that opens the disk. */
 export interface DiskUser {
-  readonly nodeProcess: NodeProcess;
+  readonly nodeProcess: NodeProcess<ProcessWatch>;
   readonly origin: number;
   /** Its release. */
   readonly system: System;
@@ -59,6 +65,35 @@ export class Disk {
 
   join(identity: Identity, members: readonly Member[]): void {
     this.#disk.join({ identity, members });
+  }
+
+  /** Empty while it's blank. */
+  get clusterId(): string {
+    return this.#disk.identity()?.clusterId ?? "";
+  }
+
+  restore(identity: Identity, engine: MemoryEngine): void {
+    this.#disk.restore(identity, engine);
+  }
+
+  /** A volume snapshot of this moment. */
+  copy(): Disk {
+    const copy = new Disk(this.#setup);
+    this.#disk.copyTo(copy.#disk);
+    return copy;
+  }
+
+  /** Like `StoppedMember.salvage`: a copy of the state, after the whole log was applied to it. */
+  salvage(): MemoryEngine {
+    const { files, states, random } = this.copy().#disk;
+    const root = SIMULATED_ROOT;
+    const setup = { files, root, states, random, origin: 0, options: this.#options };
+    const opened: LogAndState[] = [];
+    LogAndState.open({ ...setup, onNotice: () => undefined }, (data) => opened.push(data));
+    const data = opened[0] as LogAndState;
+    data.apply(data.recovered().restore.lastIndex);
+    data.state.sync();
+    return data.engine as MemoryEngine;
   }
 
   /** Opens log and state in a new life. What it throws is for the process to die of. */

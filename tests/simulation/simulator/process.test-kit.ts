@@ -16,13 +16,16 @@ export class ProcessEnded extends Error {
   override readonly name = "ProcessEnded";
 }
 
-export interface NodeProcessSetup {
+/** Is shown each message that a process sends, and its core after each task. */
+export type ProcessWatch = Pick<MemberChecker, "sending" | "stepped">;
+
+export interface NodeProcessSetup<Watch extends ProcessWatch> {
   readonly host: string;
   readonly nodeId: NodeId;
   readonly queue: EventQueue;
   readonly random: Random;
   readonly trace: Trace;
-  readonly watch: MemberChecker;
+  readonly watch: Watch;
   /** Speed of this machine's clock, 1 is true time. */
   readonly clockRate: number;
   readonly wallMs: () => number;
@@ -33,20 +36,20 @@ export interface NodeProcessSetup {
 /** From the callback of a task's `setImmediate` to its run, µs. */
 const TURN_US = 20;
 
-export class NodeProcess implements Station {
+export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements Station {
   readonly host: string;
   readonly nodeId: NodeId;
-  readonly watch: MemberChecker;
+  readonly watch: Watch;
   readonly runtime: Runtime;
   replica: Replica | null = null;
-  readonly #setup: NodeProcessSetup;
+  readonly #setup: NodeProcessSetup<Watch>;
   readonly #startedUs: number;
   #isAlive = true;
   #isPaused = false;
   #backlog: (() => void)[] = [];
   #endings: (() => void)[] = [];
 
-  constructor(setup: NodeProcessSetup) {
+  constructor(setup: NodeProcessSetup<Watch>) {
     this.#setup = setup;
     this.host = setup.host;
     this.nodeId = setup.nodeId;

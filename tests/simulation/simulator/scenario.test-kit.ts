@@ -83,6 +83,8 @@ export interface Scenario {
   readonly rounds: number;
   /** With continuous backups (../archiver). */
   readonly isArchived?: boolean;
+  /** Several stores share one archive (../branching). */
+  readonly isBranching?: boolean;
 }
 
 function drawRaft(random: Random): RaftOptions {

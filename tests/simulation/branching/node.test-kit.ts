@@ -1,0 +1,171 @@
+/** One process of a site: the shipped replica, router and archiver on a simulated disk. */
+import type { Archiver, BackupAction, ObjectStore } from "../../../node/src/archive/index.ts";
+import { GuardedReplica } from "../../../node/src/lifecycle/disk-monitor.ts";
+import { toNodeId } from "../../../node/src/raft/index.ts";
+import type { Replica, ReplicaPort, Runtime } from "../../../node/src/replica/index.ts";
+import type { Shards } from "../../../node/src/shards/index.ts";
+import { noKeys } from "../../../node/testing/replica/replica.ts";
+import type { BucketClient } from "../archiver/bucket.test-kit.ts";
+import type { Links } from "../sharding/links.test-kit.ts";
+import { localPort } from "../sharding/shard.test-kit.ts";
+import type { Disk } from "../simulator/disk.test-kit.ts";
+import type { Network } from "../simulator/network.test-kit.ts";
+import { NodeProcess, type ProcessWatch } from "../simulator/process.test-kit.ts";
+import { Trace } from "../simulator/trace.test-kit.ts";
+import { NO_CIPHER, type World } from "./world.test-kit.ts";
+
+/** The other simulations check the rules of Raft, which copies of disks break. */
+const NO_CHECKS: ProcessWatch = { sending: () => undefined, stepped: () => undefined };
+const FULL_EVERY_MS = 5000;
+const ORIGIN_MAX = 2 ** 48 - 1;
+
+export interface Volume {
+  readonly shard: number;
+  readonly host: string;
+  readonly nodeId: number;
+  readonly disk: Disk;
+}
+
+/** What a node needs from its site. */
+export interface NodeSite {
+  readonly name: string;
+  readonly store: string;
+  readonly network: Network;
+  readonly links: Links;
+  readonly wallMs: number;
+  /** null: backups are off. */
+  connect(client: BucketClient, shard: number): ObjectStore | null;
+  onApplied(node: Node): void;
+}
+
+export class Node {
+  readonly volume: Volume;
+  readonly clusterId: string;
+  readonly nodeProcess: NodeProcess<ProcessWatch>;
+  readonly replica: Replica;
+  /** The replica behind the archiver's hold on writes. */
+  readonly service: GuardedReplica;
+  readonly archiver: Archiver;
+  readonly shards: Shards | null;
+  readonly #world: World;
+  readonly #site: NodeSite;
+  readonly #runtime: Runtime;
+
+  constructor(world: World, site: NodeSite, volume: Volume) {
+    const { system, scenario, queue, failed } = world;
+    const random = world.random.fork(`${site.name} ${volume.host} ${queue.steps}`);
+    this.volume = volume;
+    this.#world = world;
+    this.#site = site;
+    const nodeProcess = new NodeProcess({
+      ...{ host: volume.host, nodeId: toNodeId(volume.nodeId), queue, random, failed },
+      // The messages of Raft would crowd everything else out of the run's trace.
+      ...{ trace: new Trace(), watch: NO_CHECKS, clockRate: 1, wallMs: () => site.wallMs },
+    });
+    this.nodeProcess = nodeProcess;
+    // It's called from promises, where nothing would catch an exception.
+    this.#runtime = { ...nodeProcess.runtime, fatal: failed as Runtime["fatal"] };
+    const origin = random.integer(0, ORIGIN_MAX);
+    const { storage, recovered } = volume.disk.open({ nodeProcess, origin, system });
+    this.clusterId = recovered.identity.clusterId;
+    this.shards = scenario.shards > 1 ? this.#createShards() : null;
+    const store = site.connect(this.#bucketClient(), volume.shard);
+    const ignore = (): void => undefined;
+    this.replica = new system.replica.Replica({
+      ...(this.shards && { otherShards: this.shards }),
+      ...{ options: { ...scenario.options, origin }, recovered, storage, keys: noKeys },
+      transport: site.network.plugIn(nodeProcess),
+      runtime: nodeProcess.runtime,
+      observer: {
+        ...{ onConfiguration: ignore, onRemoved: ignore },
+        ...{ onHashesDiffer: ignore, onPendingChanges: ignore },
+        onDiverged: () => failed(new Error(`${site.name} ${volume.host} has diverged`)),
+        onApplied: () => {
+          this.shards?.onApplied();
+          site.onApplied(this);
+        },
+      },
+      ...{ isArchived: store !== null, takesExpiry: () => true, takesValues: () => true },
+    });
+    nodeProcess.replica = this.replica;
+    const { shards } = this;
+    this.archiver = new system.archive.Archiver({
+      ...{ clusterId: this.clusterId, shard: volume.shard, storage, keys: noKeys },
+      ...(shards && {
+        askHome: (action) => shards.askHome(action),
+        askOthers: (action) => shards.askOthers(action),
+      }),
+      options: { ...scenario.archiver, name: site.store, namespace: "" },
+      ...{ replica: this.replica, runtime: this.#runtime },
+      destination: store && {
+        ...{ store, cipher: NO_CIPHER, recoverableKeys: () => [] },
+        nextFullMs: (timeMs) => timeMs + FULL_EVERY_MS,
+      },
+      log: { info: this.#log, warn: this.#log },
+    });
+    this.service = new GuardedReplica(this.replica, { rejection: () => null }, this.archiver.hold);
+    nodeProcess.run(() => {
+      this.replica.start();
+      this.shards?.start();
+      this.archiver.start();
+    });
+  }
+
+  /** Whether it leads, and has applied all entries of earlier terms. */
+  get isLeader(): boolean {
+    const { raft, state } = this.replica.status();
+    return raft.role === "leader" && state.appliedTerm === raft.term;
+  }
+
+  /** Makes a request in this process. @returns null after an expected error or a crash */
+  ask<T>(request: () => Promise<T>): Promise<T | null> {
+    const { promise, resolve } = Promise.withResolvers<T | null>();
+    if (!this.nodeProcess.isAlive) resolve(null);
+    this.nodeProcess.onEnd(() => resolve(null));
+    this.nodeProcess.run(() => {
+      request().catch(this.#world.system.shards.tolerate).then(resolve, this.#world.failed);
+    });
+    return promise;
+  }
+
+  readonly #log = (fields: object, what: string): void => {
+    this.#world.record(`${this.#site.name} ${this.volume.host}`, what, fields);
+    if ("err" in fields) this.#world.failed(fields.err);
+  };
+
+  #bucketClient(): BucketClient {
+    const { nodeProcess } = this;
+    return {
+      host: `${this.#site.name} ${nodeProcess.host}`,
+      later: (delayUs, task) => nodeProcess.later(delayUs, task),
+      get isAlive() {
+        return nodeProcess.isAlive;
+      },
+    };
+  }
+
+  #createShards(): Shards {
+    const { system, scenario } = this.#world;
+    const { raft, tickMs } = scenario.options;
+    let port: ReplicaPort | undefined;
+    return new system.shards.Shards({
+      ...{ shard: this.volume.shard, clusterId: this.clusterId, keys: noKeys },
+      ...{ electionTimeoutMs: raft.electionTimeoutTicks * tickMs, imbalanceMs: 1000 },
+      runtime: this.#runtime,
+      network: this.#site.links.plugIn(this.nodeProcess),
+      log: { info: this.#log, warn: this.#log },
+      driver: () => this.replica,
+      port: () => {
+        port ??= localPort(this.service, this.#runtime, (error) => {
+          throw error;
+        });
+        return port;
+      },
+      backup: async (action, deadlineMs) =>
+        JSON.stringify(await this.archiver.execute(action as BackupAction, deadlineMs)),
+      usage: () => [],
+      freeBytes: () => 2 ** 40,
+      openSnapshot: () => Promise.reject(new Error("the simulation writes no backup files")),
+    });
+  }
+}

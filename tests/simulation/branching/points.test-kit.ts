@@ -1,0 +1,256 @@
+/** Checks the points that a listing or a site's status advertises: they restore, and they stay. */
+import { posix } from "node:path";
+import type { RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
+import { isForeign } from "../../../node/src/archive/catalog.ts";
+import type { StoreCatalog } from "../../../node/src/archive/index.ts";
+import { markerName, segmentName } from "../../../node/src/archive/names.ts";
+import { codeOf } from "../../../node/src/shards/index.ts";
+import { assertProperty, Violation } from "../checks/violation.test-kit.ts";
+import type { Random } from "../random.test-kit.ts";
+import type { Contents } from "./client-record.test-kit.ts";
+import { Replay } from "./replay.test-kit.ts";
+import type { Site } from "./site.test-kit.ts";
+import { PROPERTIES, type World } from "./world.test-kit.ts";
+
+type Point = Exclude<RestoreTarget, { type: "latest" }>;
+
+interface Restored {
+  readonly timeline: string;
+  readonly point: Point;
+  readonly keys: string;
+}
+
+interface Claim {
+  readonly listed: ReadonlyMap<string, StoreCatalog>;
+  readonly restored: readonly Restored[];
+  readonly laterPaths: string[];
+}
+
+export class Points {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #sites: readonly Site[];
+  /** By timeline, as of the last check. */
+  readonly #listed = new Map<string, StoreCatalog>();
+  #restored: Restored[] = [];
+  /** By writer: what was known when it made its claim, and the segments stored since. */
+  readonly #claims = new Map<string, Claim>();
+
+  constructor(world: World, sites: readonly Site[]) {
+    this.#world = world;
+    this.#random = world.random.fork("points");
+    this.#sites = sites;
+  }
+
+  /**
+   * Without conditional writes, a segment of a running original can arrive between a clone's claim
+   * and its confirmation, which voids it. No leader reports it, but a listing in between shows it.
+   * Only what listings have shown of that timeline since the claim is exempt.
+   */
+  onPut(path: string): void {
+    const [directory = "", kind, name = ""] = path.split("/");
+    if (kind === "log") for (const { laterPaths } of this.#claims.values()) laterPaths.push(path);
+    const marker = markerName.read(name);
+    if (marker?.type === "claimed" && !this.#claims.has(marker.id)) {
+      const known = { listed: new Map(this.#listed), restored: [...this.#restored] };
+      this.#claims.set(marker.id, { ...known, laterPaths: [] });
+    }
+    const claim = this.#claims.get(marker?.id ?? "");
+    if (marker?.type !== "confirmed" || claim === undefined) return;
+    this.#claims.delete(marker.id);
+    const segments = claim.laterPaths
+      .filter((one) => one.startsWith(directory))
+      .flatMap((one) => segmentName.read(posix.basename(one)) ?? []);
+    if (!segments.some((one) => isForeign([marker], one))) return;
+    this.#world.coverage.count("segments voided by a clone's confirmation");
+    for (const [id, { catalogs }] of this.#listed) {
+      if (!catalogs.has(directory)) continue;
+      const before = claim.listed.get(id);
+      if (before === undefined) this.#listed.delete(id);
+      else this.#listed.set(id, before);
+      this.#restored = this.#restored.filter(
+        (one) => one.timeline !== id || claim.restored.includes(one),
+      );
+    }
+  }
+
+  /** Requires that the listings and the leaders advertise nothing that is gone. */
+  async checkListings(): Promise<readonly StoreCatalog[]> {
+    const { system, contents } = this.#world;
+    const stores = await new system.archive.Timelines(contents).readAll();
+    for (const store of stores) this.#checkStays(store);
+    for (const id of this.#listed.keys()) {
+      const isListed = stores.some((one) => one.id === id) || this.#hasLostName(id);
+      assertProperty(isListed, PROPERTIES.stays, () => `${id} is no longer listed`);
+    }
+    for (const site of this.#sites) {
+      const { timeline = "", periods = [] } = site.status() ?? {};
+      const store = stores.find(({ id }) => id === timeline);
+      assertProperty(
+        store !== undefined || periods.length === 0 || this.#hasLostName(timeline),
+        PROPERTIES.restorable,
+        () => {
+          return `${site.name} reports periods of ${timeline}, which isn't listed`;
+        },
+      );
+      for (const period of periods)
+        if (store !== undefined) this.#requireListed(store, period, PROPERTIES.restorable);
+    }
+    return stores;
+  }
+
+  /** Like `checkListings`, for one timeline. */
+  async checkListing(id: string): Promise<void> {
+    const { system, contents } = this.#world;
+    const timeline = (await system.archive.listTimelines(contents)).find((one) => one.id === id);
+    if (timeline === undefined) return;
+    const store = await new system.archive.Timelines(contents).read(timeline);
+    this.#checkStays(store);
+    for (const status of this.#sitesOn(id).map((site) => site.status()))
+      for (const period of status?.timeline === id ? status.periods : [])
+        this.#requireListed(store, period, PROPERTIES.restorable);
+  }
+
+  /** Restores a listed point, a reported one, and one that was restored before. */
+  async checkSome(): Promise<void> {
+    const random = this.#random;
+    const stores = (await this.checkListings()).filter((one) => this.#advertised(one).length > 0);
+    if (stores.length === 0) return;
+    const store = random.pick(stores);
+    await this.#check(store, this.#pick(random.pick(this.#advertised(store))));
+    const running = this.#sites.filter(({ isDestroyed }) => !isDestroyed);
+    if (running.length > 0) await this.#checkReported(stores, random.pick(running));
+    if (this.#restored.length === 0) return;
+    const { timeline, point } = random.pick(this.#restored);
+    const earlier = stores.find(({ id }) => id === timeline);
+    if (earlier !== undefined && this.#includes(earlier, point)) await this.#check(earlier, point);
+  }
+
+  /** Restores the end of every period. */
+  async checkAll(): Promise<void> {
+    for (const store of await this.checkListings())
+      for (const { to } of this.#advertised(store))
+        await this.#check(store, { type: "revision", revision: to.revision });
+  }
+
+  /** The latest listed state of a timeline; empty if it has none. */
+  async latestOf(timeline: string): Promise<Contents> {
+    const store = (await this.checkListings()).find(({ id }) => id === timeline);
+    const revision = store && this.#advertised(store).at(-1)?.to.revision;
+    if (store === undefined || revision === undefined) return new Map();
+    return (await this.#check(store, { type: "revision", revision })) ?? new Map();
+  }
+
+  /** The writes of a site that the archive can restore. */
+  async archivedWritesOf({ timelines, record }: Site): Promise<readonly string[]> {
+    const latest = await this.latestOf(timelines.at(-1) ?? "");
+    return [...latest.keys()].filter((key) => record.writes.has(key));
+  }
+
+  /** Requires that a store is about to begin with a state that its timeline has had. */
+  checkRestored(timeline: string, contents: Contents): void {
+    const point = { type: "revision", revision: Math.max(0, ...contents.values()) } as const;
+    this.#compare(contents, { timeline, point }, this.#sitesOn(timeline));
+  }
+
+  #sitesOn(timeline: string): readonly Site[] {
+    return this.#sites.filter(({ timelines }) => timelines.includes(timeline));
+  }
+
+  #compare(
+    contents: Contents,
+    { timeline, point }: Omit<Restored, "keys">,
+    sites: readonly Site[],
+  ): void {
+    const differences = sites.map(({ record }) => record.compare(contents, point));
+    assertProperty(differences.includes(""), PROPERTIES.exact, () => {
+      const details = sites.map(({ name }, at) => `for ${name}, ${differences[at]}`);
+      return `${JSON.stringify(point)} of ${timeline}: ${details.join("; ")}`;
+    });
+  }
+
+  async #checkReported(stores: readonly StoreCatalog[], site: Site): Promise<void> {
+    const status = site.status();
+    const store = stores.find(({ id }) => id === status?.timeline);
+    const period = status?.periods.at(-1);
+    if (store === undefined || period === undefined) return;
+    const point = this.#pick(period);
+    if (!this.#includes(store, point)) return;
+    await this.#check(store, point, [site]);
+    this.#world.coverage.count("reported points restored");
+  }
+
+  /** @param sites one of them must have had this state */
+  async #check(
+    store: StoreCatalog,
+    point: Point,
+    sites: readonly Site[] = this.#sitesOn(store.id),
+  ): Promise<Contents | null> {
+    const what = `${JSON.stringify(point)} of ${store.id}`;
+    const built = await new Replay(this.#world).build(store, point).catch((error: unknown) => {
+      if (codeOf(error) === "") throw error;
+      // Names don't show that a state sample is missing. A restore notices it, and fails.
+      if (this.#world.hasLost(store, /\/states\//)) return null;
+      throw new Violation(PROPERTIES.restorable, `${what}: ${error}`);
+    });
+    if (built === null) return null;
+    this.#compare(built.contents, { timeline: store.id, point }, sites);
+    const keys = [...built.contents.keys()].sort().join();
+    const before = this.#restored.find((one) => one.timeline === store.id && one.point === point);
+    assertProperty((before?.keys ?? keys) === keys, PROPERTIES.stays, () => {
+      return `${what} had ${before?.keys}, and now has ${keys}`;
+    });
+    if (before === undefined) this.#restored.push({ timeline: store.id, point, keys });
+    this.#world.coverage.count(`restores to ${point.type}`);
+    return built.contents;
+  }
+
+  #checkStays(store: StoreCatalog): void {
+    const before = this.#listed.get(store.id);
+    for (const period of before ? this.#advertised(before) : [])
+      this.#requireListed(store, period, PROPERTIES.stays);
+    this.#listed.set(store.id, store);
+  }
+
+  #hasLostName(timeline: string): boolean {
+    return this.#world.lost.some((path) => path.startsWith(`timelines/${timeline}-`));
+  }
+
+  #requireListed(store: StoreCatalog, { from, to }: RestorablePeriod, property: string): void {
+    if (this.#world.hasLost(store, /\/(log|full|parts|states)\//)) return;
+    const [owner] = this.#sitesOn(store.id);
+    const retainedFromMs = (owner?.wallMs ?? 0) - this.#world.scenario.archiver.retentionMs;
+    if (to.timeMs <= retainedFromMs) return;
+    const oldRevisions = store.shards.flatMap(({ fulls }) =>
+      fulls.flatMap(({ revision, timeMs }) => (timeMs <= retainedFromMs ? revision : [])),
+    );
+    const isListed = store.periods.some(
+      (one) =>
+        one.from.timeMs <= Math.max(from.timeMs, retainedFromMs) &&
+        one.from.revision <= Math.max(from.revision, ...oldRevisions) &&
+        one.to.timeMs >= to.timeMs &&
+        one.to.revision >= to.revision,
+    );
+    assertProperty(isListed, property, () => {
+      return `${store.id} lacks ${JSON.stringify({ from, to })}: ${JSON.stringify(store.periods)}`;
+    });
+  }
+
+  #advertised({ periods }: StoreCatalog): readonly RestorablePeriod[] {
+    return periods.filter(({ from, to }) => from.timeMs <= to.timeMs);
+  }
+
+  #includes(store: StoreCatalog, point: Point): boolean {
+    return this.#advertised(store).some((one) => this.#world.system.archive.includes(one, point));
+  }
+
+  /** Often the end, where histories part. */
+  #pick({ from, to }: RestorablePeriod): Point {
+    const random = this.#random;
+    const within = (min: number, max: number): number =>
+      random.chance(0.6) ? random.pick([min, max, max]) : random.integer(min, max);
+    return random.chance(0.4)
+      ? { type: "time", timeMs: within(from.timeMs, to.timeMs) }
+      : { type: "revision", revision: within(from.revision, to.revision) };
+  }
+}

@@ -1,0 +1,69 @@
+/** Builds a store's shards from the archive, as the backup tool does. Call it in a pause. */
+import type { RestoreTarget } from "@kvcluster/protocol";
+import type { Catalog, StoreCatalog } from "../../../node/src/archive/index.ts";
+import type { ShardState } from "../../../node/src/kv/index.ts";
+import type { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
+import { recordsOf } from "../archiver/restores.test-kit.ts";
+import type { Contents } from "./client-record.test-kit.ts";
+import { NO_CIPHER, type World } from "./world.test-kit.ts";
+
+export interface BuiltShard {
+  readonly engine: MemoryEngine;
+  /** undefined: the store isn't sharded. */
+  readonly sharding: ShardState | undefined;
+}
+
+export interface BuiltStore {
+  readonly shards: readonly BuiltShard[];
+  readonly contents: Contents;
+}
+
+export function toStore(shards: readonly BuiltShard[]): BuiltStore {
+  const records = shards.flatMap(({ engine }) => [...recordsOf(engine)]);
+  return { shards, contents: new Map(records.map(([key, one]) => [key, one.modRevision])) };
+}
+
+/** It keeps its states, so that a standby continues with them. */
+export class Replay {
+  readonly #world: World;
+  /** By shard number. */
+  readonly #states: ArchivedState[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** @throws ArchiveError */
+  async build(store: StoreCatalog, wanted: RestoreTarget): Promise<BuiltStore> {
+    const { pinTarget, readLayout, checkLayout } = this.#world.system.archive;
+    const target = pinTarget(store, wanted);
+    const replay = async (catalog: Catalog) =>
+      (await new Replay(this.#world).advance(0, catalog, target)).machine.summary.settings.sharding;
+    const archive = { store: this.#world.contents, cipher: NO_CIPHER };
+    const shards: BuiltShard[] = [];
+    for (const [number, shard] of (
+      await readLayout({ archive, store, target, replay })
+    ).entries()) {
+      const { engine, machine } = await this.advance(number, shard.catalog, target);
+      checkLayout(shard, machine.summary.settings.sharding);
+      shards.push({ engine: engine as MemoryEngine, sharding: shard.state });
+    }
+    return toStore(shards);
+  }
+
+  /** @throws ArchiveError */
+  async advance(
+    shard: number,
+    catalog: Catalog,
+    target: RestoreTarget,
+  ): Promise<ArchivedState["built"]> {
+    this.#states[shard] ??= new this.#world.system.archive.ArchivedState({
+      archive: { store: this.#world.contents, cipher: NO_CIPHER },
+      createEngine: () => Promise.resolve(new MemoryEngine()),
+      onDamage: () => undefined,
+    });
+    await this.#states[shard].advance(catalog, target);
+    return this.#states[shard].built;
+  }
+}

@@ -1,0 +1,58 @@
+/** Whole stores in simulated time, where the test brings the only faults. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { loadSystem, shippedSource } from "../system.test-kit.ts";
+import { PREFIXES } from "./client-record.test-kit.ts";
+import type { Site } from "./site.test-kit.ts";
+import { Sites } from "./sites.test-kit.ts";
+import { type BranchingScenario, World } from "./world.test-kit.ts";
+
+const system = await loadSystem(shippedSource);
+
+interface Stage {
+  readonly world: World;
+  readonly sites: Sites;
+  /** It has a full backup. */
+  readonly first: Site;
+}
+
+async function play(change: Partial<BranchingScenario>, script: (stage: Stage) => Promise<void>) {
+  const world = new World(system, 1, { votersWanted: 1, clockErrorMs: 0, ...change });
+  const sites = new Sites(world);
+  await world.play(async () => script({ world, sites, first: await sites.found() }));
+  assert.ifError(world.violation);
+}
+
+function pathsOf({ contents }: World, part: string): readonly string[] {
+  return [...contents.objects.keys()].filter((path) => path.includes(part));
+}
+
+test("a copy's shard 0 uploads nothing to a timeline in which another shard is ahead", () =>
+  play({ shards: 2 }, async ({ world, sites, first }) => {
+    const log = `${first.leader(0)?.archiver.report()?.directory}/log/`;
+    first.crash(first.nodes.filter(({ volume }) => volume.shard === 0));
+    const origin = first.snapshot();
+    const archived = pathsOf(world, "/log/").length;
+    await sites.require(first, "shard 1", () => pathsOf(world, "/log/").length > archived + 1);
+    first.destroy();
+    const before = pathsOf(world, log);
+
+    const copy = sites.add(origin);
+    await sites.require(copy, "a write", () => copy.write(PREFIXES[0]));
+    await sites.require(copy, "a branch", () => copy.timelines.length === 2);
+    await sites.require(copy, "a backup", () => copy.status()?.periods.length === 1);
+    assert.deepEqual(pathsOf(world, log), before);
+  }));
+
+test("a leader stores its state sample again after the bucket has lost it", () =>
+  play({ shards: 2 }, async ({ world, sites, first }) => {
+    const states = `${first.leader(1)?.archiver.report()?.directory}/states/`;
+    await sites.require(
+      first,
+      "the samples",
+      () => first.status()?.shards.every(({ lagMs }) => lagMs === 0) === true,
+    );
+    const path = pathsOf(world, states).at(-1) ?? assert.fail();
+    world.contents.objects.delete(path);
+    await sites.require(first, "the sample", () => world.contents.objects.has(path));
+  }));

@@ -1,0 +1,199 @@
+/** What the parts of a run share: its parameters, its time, the bucket's contents and the sites. */
+import { EventQueue } from "../../../bench/scale/event-queue.ts";
+import type {
+  ArchiverOptions,
+  ObjectCipher,
+  StoreCatalog,
+} from "../../../node/src/archive/index.ts";
+import { MemoryStore } from "../../../node/testing/archive/memory-store.ts";
+import type { Surroundings } from "../archiver/bucket.test-kit.ts";
+import { Coverage } from "../checks/coverage.test-kit.ts";
+import { assertProperty, toViolation, type Violation } from "../checks/violation.test-kit.ts";
+import { Random } from "../random.test-kit.ts";
+import { calmConditions, drawScenario, type Scenario } from "../simulator/scenario.test-kit.ts";
+import { Trace } from "../simulator/trace.test-kit.ts";
+import type { System } from "../system.test-kit.ts";
+
+export const PROPERTIES = {
+  restorable: "an advertised point can be restored",
+  exact: "a point restores to what clients saw",
+  stays: "a point stays restorable until retention ends it",
+  lossless: "a claim that nothing was lost is true",
+  forward: "revisions never go backwards",
+  replaced: "a replaced primary stays read-only",
+  oneStandby: "a history has one promoted standby",
+  newest: "a recovery has every archived write",
+  noBranch: "a cluster without copies never branches",
+  catchesUp: "every store gets archived in the end",
+} as const;
+
+/** These happen to any cluster, and must never make it branch. */
+export const ORDINARY_EVENTS = [
+  "leader crash",
+  "restart",
+  "partition",
+  "bucket fault",
+  "canceled demotion",
+] as const;
+export const DISASTERS = [
+  "rollback",
+  "clone",
+  "rival clone",
+  "lost quorum",
+  "lost site",
+  "restore",
+  "switch",
+  "canceled switch",
+  "forced promotion",
+  "lost object",
+] as const;
+export type EventName = (typeof ORDINARY_EVENTS | typeof DISASTERS)[number];
+
+export interface BranchingScenario extends Scenario {
+  readonly shards: number;
+  /** The kinds of events that the run picks from. */
+  readonly events: readonly EventName[];
+  readonly eventCount: number;
+  /** The clock of a restored store, and of the tool that restores it, is off by at most this. */
+  readonly clockErrorMs: number;
+  readonly archiver: Omit<ArchiverOptions, "name" | "namespace">;
+}
+
+export const NO_CIPHER: ObjectCipher = {
+  seal: (_, plain) => plain,
+  open: (_, sealed) => Promise.resolve(sealed),
+};
+
+const EPOCH_MS = 1_800_000_000_000;
+const STEPS_MAX = 1_000_000;
+
+function drawBranchingScenario(random: Random): BranchingScenario {
+  const base = drawScenario(random);
+  const shards = random.pick([1, 1, 2]);
+  const voters = random.chance(shards === 1 ? 0.4 : 0.15) ? 3 : 1;
+  const isOrdinary = random.chance(0.1);
+  const disasters = random.shuffle(DISASTERS).slice(0, isOrdinary ? 0 : random.integer(1, 6));
+  const ordinary = ORDINARY_EVENTS.filter(() => isOrdinary || random.chance(0.4));
+  const bytesMax = 2 ** 22;
+  return {
+    ...base,
+    isBranching: true,
+    shards,
+    votersWanted: voters,
+    machines: voters,
+    events: [...disasters, ...ordinary],
+    eventCount: random.integer(3, 8),
+    faults: [],
+    faultEveryUs: random.pick([400_000, 1_500_000]),
+    thinkUs: random.pick([100_000, 200_000, 1_000_000]),
+    clockErrorMs: random.pick([0, 0, 3_600_000]),
+    conditions: calmConditions,
+    diskUs: 1000,
+    segmentBytes: 16 * 1024,
+    options: {
+      ...base.options,
+      raft: { ...base.options.raft, electionTimeoutTicks: 6, heartbeatTicks: 2 },
+      ...{ tickMs: 50, proposalsMax: 1000, readsMax: 1000, inboxItemsMax: 1000 },
+      ...{ inboxBytesMax: bytesMax, proposalBytesMax: bytesMax, hashCheckMs: 5000 },
+    },
+    archiver: {
+      intervalMs: random.pick([200, 500]),
+      objectBytes: random.pick([1024, 65_536]),
+      checkpointMs: 1000,
+      scanMs: 3000,
+      fullEntriesMax: random.pick([40, 1e6]),
+      retentionMs: random.pick([3000, 1e9, 1e9]),
+      fullBackupsMin: 1,
+      graceMs: 4000,
+    },
+  };
+}
+
+class ObservedStore extends MemoryStore {
+  onPut: (path: string) => void = () => undefined;
+
+  override put(path: string, bytes: Uint8Array): Promise<void> {
+    this.onPut(path);
+    return super.put(path, bytes);
+  }
+}
+
+export class World implements Surroundings {
+  readonly system: System;
+  readonly scenario: BranchingScenario;
+  readonly random: Random;
+  readonly queue: EventQueue = new EventQueue();
+  readonly coverage: Coverage = new Coverage();
+  readonly trace: Trace = new Trace();
+  readonly contents: ObservedStore = new ObservedStore();
+  /** The paths of the objects that the bucket has lost. */
+  readonly lost: string[] = [];
+  violation: Violation | null = null;
+  readonly #pauses: (() => Promise<void>)[] = [];
+
+  constructor(system: System, seed: number, change: Partial<BranchingScenario>) {
+    this.system = system;
+    this.random = new Random(seed);
+    this.scenario = { ...drawBranchingScenario(this.random.fork("scenario")), ...change };
+  }
+
+  /** Ends the run. */
+  readonly failed = (error: unknown): void => {
+    this.violation ??= toViolation(error);
+  };
+
+  /** The true time. */
+  get wallMs(): number {
+    return EPOCH_MS + Math.floor(this.queue.nowUs / 1000);
+  }
+
+  record(who: string, what: string, ...details: readonly unknown[]): void {
+    this.trace.record({ atUs: this.queue.nowUs, who, what, details });
+  }
+
+  /** Whether the bucket has lost an object of a timeline whose path matches. */
+  hasLost({ catalogs }: StoreCatalog, pattern: RegExp): boolean {
+    return this.lost.some((path) => catalogs.has(path.slice(0, 8)) && pattern.test(path));
+  }
+
+  /** 32 hexadecimal digits. */
+  createId(): string {
+    const words = Array.from({ length: 4 }, () => this.random.uint32());
+    return words.map((word) => word.toString(16).padStart(8, "0")).join("");
+  }
+
+  sleep(us: number): Promise<void> {
+    return new Promise((resolve) => this.queue.schedule(us, resolve));
+  }
+
+  /** @returns false if the condition doesn't hold within the time */
+  async waitUntil(holds: () => boolean | Promise<boolean>, withinUs: number): Promise<boolean> {
+    const endUs = this.queue.nowUs + withinUs;
+    while (!(await holds())) {
+      if (this.queue.nowUs >= endUs) return false;
+      await this.sleep(100_000);
+    }
+    return true;
+  }
+
+  /** Stops simulated time for work that waits for real turns of the event loop, as replays do. */
+  pause<T>(work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => this.#pauses.push(() => work().then(resolve, reject)));
+  }
+
+  /** Runs events until the script has ended, or a property is violated. */
+  async play(script: () => Promise<void>): Promise<void> {
+    let isOver = false;
+    script().then(() => {
+      isOver = true;
+    }, this.failed);
+    while (!isOver && this.violation === null) {
+      const pause = this.#pauses.shift();
+      if (pause === undefined) this.queue.step();
+      else await pause();
+      // Chains of promises have no fixed length. This waits for all of them.
+      await new Promise((resolve) => process.nextTick(resolve));
+      assertProperty(this.queue.steps <= STEPS_MAX, "bounded work", () => "the run doesn't end");
+    }
+  }
+}
