@@ -30,6 +30,8 @@ export interface LaunchSettings extends BackupSettings {
   readonly balancerPort: number;
   /** Start a new cluster from the most advanced survivor of a lost quorum. */
   readonly recovers: boolean;
+  /** The recovery uses only the survivors' data. */
+  readonly skipsArchive: boolean;
   /** TLS for clients. */
   readonly isSecure: boolean;
   /** Whether to run the sample operations. null: at the first start without a terminal. */
@@ -58,7 +60,8 @@ const variables = {
   RESTORE_TIMELINE: "timeline to restore or follow, if the archive has several",
   FOLLOW: "archive URL to follow as a standby, until `kv promote`",
   RECOVERY_KEY: "file with the archive's recovery key (default: secrets/recovery-key.txt)",
-  RECOVER: "1: after a loss of quorum, start a new cluster from the most up-to-date survivor",
+  RECOVER: "1: after a loss of quorum, start a new cluster from the newest data that is left",
+  SKIP_ARCHIVE: "1: RECOVER doesn't read the archive, and loses the writes that only it has",
   TLS: "1: clients use TLS, with generated certificates (default 0: plain HTTP)",
   SAMPLES: "1: run the sample operations; 0: never, so that a new store stays unwritten",
 } as const;
@@ -145,6 +148,7 @@ export function readLaunchSettings(
     balancerPort: readNumber(env, "BALANCER_PORT", { min: 1, max: 65_535 }) ?? 6_500,
     ...readBackupSettings(env, cwd, nowMs),
     recovers: readNumber(env, "RECOVER", { min: 0, max: 1 }) === 1,
+    skipsArchive: readNumber(env, "SKIP_ARCHIVE", { min: 0, max: 1 }) === 1,
     isSecure: readNumber(env, "TLS", { min: 0, max: 1 }) === 1,
     showsSamples: env["SAMPLES"] ? readNumber(env, "SAMPLES", { min: 0, max: 1 }) === 1 : null,
   };

@@ -43,6 +43,7 @@ export function describeLostQuorum({ voters, lost }: LostQuorum): string {
     "Waiting won't help.\n" +
     "Restore the data directories, or start a new cluster from the most up-to-date survivor:\n\n" +
     "  RECOVER=1 make run\n\n" +
-    "That keeps the old directories. Writes that reached only the lost nodes will be missing."
+    "That keeps the old directories, and uses the archive if there is one that is ahead.\n" +
+    "Writes that neither a survivor nor an archive has will be missing."
   );
 }

@@ -1,6 +1,7 @@
 /**
- * Recovers a local cluster that has lost its quorum: the most advanced survivor's data becomes the
- * first node of a new cluster. The process may be killed at any point:
+ * Recovers a local cluster that has lost its quorum: the data of the most advanced survivor, or of
+ * the archive if that is ahead, becomes the first node of a new cluster. The process may be killed
+ * at any point:
  *
  *   1. The new node is built in `recovering/`. The old directories are unchanged, and the next
  *      start discards `recovering/`.
@@ -62,50 +63,89 @@ type Contents =
 /** All nodes must be stopped. @throws LaunchError; the old cluster is then unchanged */
 export async function recover(parts: RecoveryParts): Promise<void> {
   const { settings, directory, print } = parts;
-  const survivor = await chooseSurvivor(parts, 0);
+  const survivors: LocalNode[] = [];
+  for (const shard of [0, ...directory.shardNumbers()]) {
+    // The tool knows whether the store needs a shard that has none, and takes it from the archive.
+    const best = await chooseSurvivor(parts, shard);
+    if (best !== undefined) survivors.push(best);
+  }
+  const [survivor] = survivors;
   if (survivor === undefined) {
     throw new LaunchError(
       `no node has usable data of cluster ${directory.record.clusterId}. Nothing was changed.\n` +
         adviseWithoutData({ settings, record: directory.record, secrets: directory.secrets }),
     );
   }
-  if (directory.shardNumbers().length > 0) return await recoverShards(parts, survivor);
-  print(`Recovering from ${survivor.name}. Writes that reached only other nodes are lost.`);
+  const names = survivors.map(({ name }) => name).join(", ");
+  const url = archiveUrlToRead(parts);
+  print(
+    url === null
+      ? `Recovering from ${names}. Writes that reached only other nodes are lost.`
+      : `Recovering from ${names}, or from the archive ${url} where it's ahead. Writes that neither has are lost.`,
+  );
+  if (directory.shardNumbers().length > 0) return await recoverShards(parts, survivors);
   const first = describeNode(settings, 1);
   const unfinished = join(directory.path, UNFINISHED);
   const target = join(unfinished, basename(first.dataDir));
-  const source = ["--salvage", survivor.dataDir];
+  const source = ["--salvage", survivor.dataDir, ...archiveFlags(parts)];
   const words = ["restore", ...source, "--config", first.configFile, `--dataDir=${target}`];
   const output = await runSnapshotTool(words, { ...parts, node: first }).catch((cause: unknown) => {
     const advice = `To use another survivor, move ${survivor.directory} away and try again.`;
-    const message = `${survivor.name} can't be salvaged: ${messageOf(cause)}\n${advice}`;
-    throw new LaunchError(message, { cause });
+    throw cannotSalvage(survivor.name, cause, advice);
   });
+  reportSources(parts, [JSON.parse(output).salvaged]);
   commit(parts, [output], "Recovered");
 }
 
-/** @param home the survivor of shard 0 */
-async function recoverShards(parts: RecoveryParts, home: LocalNode): Promise<void> {
-  const { directory, print } = parts;
-  const survivors = [home];
-  for (const shard of directory.shardNumbers()) {
-    // The tool knows whether the store needs a shard that has none.
-    const survivor = await chooseSurvivor(parts, shard);
-    if (survivor !== undefined) survivors.push(survivor);
+function archiveUrlToRead({ settings, directory }: RecoveryParts): string | null {
+  return settings.skipsArchive ? null : (directory.record.archive?.url ?? null);
+}
+
+function archiveFlags(parts: RecoveryParts): readonly string[] {
+  const url = archiveUrlToRead(parts);
+  const { secrets, record } = parts.directory;
+  if (url === null) return ["--skip-archive"];
+  const recoveryKey = record.recoveryKeyFile ?? secrets.recoveryKey;
+  return ["--archive", url, "--key-ring", secrets.keyRing, "--recovery-key", recoveryKey];
+}
+
+function cannotSalvage(what: string, cause: unknown, advice: string): LaunchError {
+  const message = messageOf(cause);
+  if (!message.startsWith("ARCHIVE_REQUIRED"))
+    return new LaunchError(`${what} can't be salvaged: ${message}\n${advice}`, { cause });
+  const problem = message.replace("--skip-archive", "`RECOVER=1 SKIP_ARCHIVE=1 make run`");
+  return new LaunchError(`${problem}.\nNothing was changed.`, { cause });
+}
+
+/** @param shards what the tool has reported of each one's data */
+function reportSources(
+  { directory, print }: RecoveryParts,
+  shards: readonly { readonly source: string; readonly reason: string }[],
+): void {
+  if (directory.record.archive === null) return;
+  for (const [shard, { source, reason }] of shards.entries()) {
+    const what = source === "archive" ? "the archive" : "the survivor";
+    print(`Using ${what}${shards.length > 1 ? ` for shard ${shard}` : ""}: ${reason}`);
   }
-  const names = survivors.map(({ name }) => name).join(", ");
-  print(`Recovering from ${names}. Writes that reached only other nodes are lost.`);
+}
+
+async function recoverShards(parts: RecoveryParts, survivors: readonly LocalNode[]): Promise<void> {
+  const { settings, directory, print } = parts;
   print("The shards may be from different moments: a write may survive without an earlier one.");
   mkdirSync(join(directory.path, UNFINISHED), { mode: 0o700 });
   const file = join(directory.path, UNFINISHED, "salvaged.kvsnap");
-  const words = ["salvage", ...survivors.map(({ dataDir }) => dataDir), file];
-  const output = await runSnapshotTool(words, { ...parts, node: home }).catch((cause: unknown) => {
+  const directories = survivors.map(({ dataDir }) => dataDir);
+  const words = ["salvage", ...directories, file, ...archiveFlags(parts)];
+  const node = survivors[0] ?? describeNode(settings, 1);
+  const output = await runSnapshotTool(words, { ...parts, node }).catch((cause: unknown) => {
     const advice = "Nothing was changed. To leave a node out, move its directory away.";
-    throw new LaunchError(`the store can't be salvaged: ${messageOf(cause)}\n${advice}`, { cause });
+    throw cannotSalvage("the store", cause, advice);
   });
-  for (const range of JSON.parse(output).incompleteRanges ?? [])
+  const salvaged = JSON.parse(output);
+  reportSources(parts, Object.values(salvaged.members ?? [salvaged]));
+  for (const range of salvaged.incompleteRanges ?? [])
     print(`No survivor has all keys from ${range}. Compare them with a backup.`);
-  const outputs = await buildShards(parts, file, survivors.length);
+  const outputs = await buildShards(parts, file, salvaged.shards ?? 1);
   rmSync(file);
   commit(parts, outputs, "Recovered");
 }

@@ -3,15 +3,16 @@ import { type ChildProcess, execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
+import { localRecord, readerFlags, type SourceFlags } from "../backup/source.ts";
 import { UsageError } from "../exit-codes.ts";
 import { toolCommand } from "../installed.ts";
 import { actionOf, type Session } from "../session.ts";
-import { assertNamed } from "../settings.ts";
+import { assertNamed, dataDir } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 import { addImportEtcdCommand } from "./lazy.ts";
 
@@ -99,12 +100,36 @@ function fieldsOf(document: unknown, prefix = ""): readonly (readonly string[])[
   });
 }
 
-function salvage(
-  session: Session,
-  words: readonly string[],
-  flags: { readonly dryRun?: boolean },
-): Promise<void> {
-  return useTool(session, flags.dryRun === true ? [...words, "--dry-run"] : words, "salvage");
+interface SalvageFlags extends SourceFlags {
+  readonly dryRun?: boolean;
+  readonly archive?: string;
+  readonly skipArchive?: boolean;
+}
+
+/** A directory of the local cluster is compared with that cluster's archive. */
+function archiveFlags(session: Session, directory: string, flags: SalvageFlags): readonly string[] {
+  const { env } = session.streams;
+  if (flags.skipArchive === true && flags.archive === undefined) return ["--skip-archive"];
+  const isLocal = resolve(directory).startsWith(join(resolve(dataDir(env)), sep));
+  const local = isLocal ? localRecord(session).archive?.url : undefined;
+  const archive = flags.archive ?? env["KV_ARCHIVE"] ?? local;
+  if (archive === undefined) return [];
+  const keys = readerFlags(session, flags);
+  const values = {
+    archive,
+    "key-ring": keys["key-ring"],
+    "recovery-key": keys["recovery-key"] ?? keys["optional-recovery-key"],
+    "key-service": keys["key-service"],
+  };
+  return [
+    ...Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}=${value}`] : [])),
+    ...(flags.skipArchive === true ? ["--skip-archive"] : []),
+  ];
+}
+
+function salvage(session: Session, words: readonly string[], flags: SalvageFlags): Promise<void> {
+  const more = flags.dryRun === true ? ["--dry-run"] : archiveFlags(session, words[0] ?? "", flags);
+  return useTool(session, [...words, ...more], "salvage");
 }
 
 export function addSnapshotCommands(program: Command, streams: CliStreams): void {
@@ -130,6 +155,11 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
     .command("salvage <data-dir> [more-dirs-and-file...]")
     .description("write a backup of a stopped member, or of one per shard, with its whole log")
     .option("--dry-run", "only report what the directory contains")
+    .option("--archive <url>", "the cluster's archive, which is used where it's ahead")
+    .option("--skip-archive", "use only the members' data, although the archive may be ahead")
+    .option("--key-ring <file>", "key ring that opens the archive")
+    .option("--recovery-key <file>", "private recovery key, instead of the key ring")
+    .option("--key-service <socket>", "key service that unwraps the keys")
     .action(actionOf(streams, salvage));
   addImportEtcdCommand(group, streams);
 }

@@ -24,6 +24,8 @@ export interface KVCluster {
   /** Null until the store exists. */
   readonly clusterId: string | null;
   readonly audience: string;
+  /** Whether it has `spec.backup`. */
+  readonly hasArchive: boolean;
   readonly hasTls: boolean;
   /** Whether its pods should also accept plain HTTP. */
   readonly isChanging: boolean;
@@ -107,6 +109,7 @@ function decodeCluster(document: unknown): KVCluster {
     reports: reports.map(decodeReport).filter((report) => isPodName(report.name)),
     availability: Object(conditions.find((one) => Object(one).type === "Available")).reason ?? "",
     hasReadyPod: status.readyReplicas > 0,
+    hasArchive: spec.backup !== undefined,
     hasTls: mode !== "Disabled",
     isChanging: acceptPlainHttp === true,
     pods: [...leading, ...pods.filter((pod) => pod !== status.leader)],

@@ -96,3 +96,20 @@ test("a second run follows the running recovery, and reports why it stalls", asy
   assert.match(patch ?? "", /patch .*"skipMembers":\["store-0","store-1"\]/);
   assert.deepEqual(others, []);
 });
+
+test("the preview doesn't count archived writes as lost, unless the archive is skipped", () => {
+  const preview = (archive: "read" | "skipped"): string =>
+    describeRecovery([intact("a", 1, 1), blank("b")], [], { archive }).join("\n");
+  assert.match(preview("read"), /archive is used[\s\S]*only b are lost, unless they were archived/);
+  assert.match(preview("skipped"), /only b are lost, even if they were archived/);
+});
+
+test("--skip-archive reaches a new recovery and a running one", async () => {
+  const stalled = restoreIn("Running", "True");
+  const { plugin, calls } = fakeKubectl(responses(stalled, [stalled]));
+  await plugin(["recover", "store", "--skip-archive", "--yes"]);
+  assert.match(calls().filter(isWrite).join(), /patch .*"skipArchive":true/);
+  const fresh = fakeKubectl(responses(stalled));
+  const { out } = await fresh.plugin(["recover", "store", "--skip-archive", "--dry-run"]);
+  assert.match(out, /skipArchive: true/);
+});

@@ -18,6 +18,7 @@ const RESOURCE = "kvrestores.kvcluster.io";
 
 interface RecoverFlags {
   readonly skip?: string;
+  readonly skipArchive?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   /** false: `--no-wait` */
@@ -41,6 +42,7 @@ interface Restore {
   readonly name: string;
   readonly cluster: string;
   readonly skipMembers: readonly string[];
+  readonly skipArchive: boolean;
   readonly phase: string;
   readonly message: string;
   readonly isStalled: boolean;
@@ -55,6 +57,7 @@ function decodeRestore(document: unknown): Restore {
     name: String(metadata.name),
     cluster: String(spec.cluster),
     skipMembers: spec.salvage?.skipMembers ?? [],
+    skipArchive: spec.salvage?.skipArchive === true,
     phase: String(status.phase ?? "Pending"),
     message: String(stalled.message ?? "waiting for the operator"),
     // After an edit, the condition describes the former spec until the operator has seen it.
@@ -114,6 +117,12 @@ function rowOf(member: MemberReport): readonly string[] {
   return [member.name, "-", "-", state];
 }
 
+interface Surroundings {
+  readonly otherShards?: readonly Shard[];
+  /** Left out: the store has no archive. */
+  readonly archive?: "read" | "skipped" | undefined;
+}
+
 /**
  * What a recovery would do, as sentences for the person who has to confirm it. Pure.
  * @throws Error if there is a quorum, or nothing to recover from
@@ -121,7 +130,7 @@ function rowOf(member: MemberReport): readonly string[] {
 export function describeRecovery(
   members: readonly MemberReport[],
   skipped: readonly string[],
-  otherShards: readonly Shard[] = [],
+  { otherShards = [], archive }: Surroundings = {},
 ): readonly string[] {
   const voters = members.filter(({ isVoter }) => isVoter);
   const responding = voters.filter(({ state }) => state === "intact").length;
@@ -147,6 +156,11 @@ export function describeRecovery(
     `No response from ${unknown.join(", ")}. If that is temporary, waiting loses nothing.`,
     "The recovery reads their volumes, too, and waits for them unless you use --skip.",
   ];
+  const exceptions = {
+    read: ", unless they were archived",
+    skipped: ", even if they were archived",
+  };
+  const exception = archive === undefined ? "" : exceptions[archive];
   const isSharded = otherShards.length > 0;
   const nodes = isSharded ? "This shard's nodes" : "All nodes";
   const compacted = isSharded
@@ -155,7 +169,8 @@ export function describeRecovery(
   return [
     ...(unknown.length > 0 ? unread : []),
     `${nodes} stop, and a new cluster starts from the most advanced log${likely}.`,
-    `- Acknowledged writes that reached only ${others} are lost.`,
+    ...(archive === "read" ? ["- The archive is used where it's ahead of that log."] : []),
+    `- Acknowledged writes that reached only ${others} are lost${exception}.`,
     "- Writes in that log that were never acknowledged take effect.",
     `- ${compacted}, so watchers have to list again.`,
     "- The old volume claims are kept until you delete them.",
@@ -190,7 +205,7 @@ function parseSkipped(text: string | undefined, { name }: KVCluster): readonly s
   throw new UsageError(`--skip takes members such as ${name}-1, got "${wrong}"`);
 }
 
-function manifestOf(cluster: KVCluster, skipMembers: readonly string[], naming: object): object {
+function manifestOf({ cluster, skipped: skipMembers, flags }: Recovery, naming: object): object {
   const { name, namespace, clusterId } = cluster;
   return {
     apiVersion: "kvcluster.io/v1alpha1",
@@ -198,7 +213,11 @@ function manifestOf(cluster: KVCluster, skipMembers: readonly string[], naming: 
     metadata: { ...naming, namespace },
     spec: {
       cluster: name,
-      salvage: { clusterId, ...(skipMembers.length > 0 ? { skipMembers } : {}) },
+      salvage: {
+        clusterId,
+        ...(skipMembers.length > 0 ? { skipMembers } : {}),
+        ...(flags.skipArchive && { skipArchive: true }),
+      },
     },
   };
 }
@@ -237,30 +256,37 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   // Standard output is for the manifest or the result.
   const notes = new Session({ ...session.streams, stdout: session.streams.stderr }, {});
   await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...members.map(rowOf)]);
-  const lines = describeRecovery(members, skipped, otherShardsOf(found.shards, cluster));
+  const use = flags.skipArchive === true ? "skipped" : "read";
+  const lines = describeRecovery(members, skipped, {
+    otherShards: otherShardsOf(found.shards, cluster),
+    archive: cluster.hasArchive ? use : undefined,
+  });
   await session.note(`\n${lines.join("\n")}\n`);
   if (flags.dryRun === true) {
     const naming = { name: `${name}-recovery-${clusterId.slice(0, 8)}` };
-    const manifest = manifestOf(cluster, skipped, naming);
+    const manifest = manifestOf(recovery, naming);
     await session.print(manifest, (await toYaml(manifest)).trimEnd());
     return null;
   }
   await confirm(session, flags, `Recover the KVCluster ${namespace}/${name}?`);
-  const manifest = manifestOf(cluster, skipped, { generateName: `${name}-recovery-` });
+  const manifest = manifestOf(recovery, { generateName: `${name}-recovery-` });
   const created = decodeRestore(await kubectl.create(manifest));
   await session.note(`created KVRestore ${created.name}`);
   return created.name;
 }
 
-/** A second run follows the recovery that is under way, and can make it skip more members. */
+/** A second run follows the recovery that is under way, and can make it skip more data. */
 async function resume(recovery: Recovery, restore: Restore): Promise<string | null> {
   const { session, kubectl, flags, skipped } = recovery;
   await session.note(`KVRestore ${restore.name} is already in progress`);
   if (flags.dryRun === true) return null;
   const added = skipped.filter((name) => !restore.skipMembers.includes(name));
-  if (added.length === 0) return restore.name;
-  await confirm(session, flags, `Continue without the data of ${added.join(", ")}?`);
-  const patch = { spec: { salvage: { skipMembers: [...restore.skipMembers, ...added] } } };
+  const skipArchive = restore.skipArchive || flags.skipArchive === true;
+  const omitted = [...added, ...(skipArchive === restore.skipArchive ? [] : ["the archive"])];
+  if (omitted.length === 0) return restore.name;
+  await confirm(session, flags, `Continue without the data of ${omitted.join(", ")}?`);
+  const skipMembers = [...restore.skipMembers, ...added];
+  const patch = { spec: { salvage: { skipMembers, skipArchive } } };
   await kubectl.run("patch", RESOURCE, restore.name, "--type=merge", "-p", JSON.stringify(patch));
   return restore.name;
 }
@@ -304,14 +330,20 @@ async function follow(recovery: Recovery, name: string, waitMs: number): Promise
 }
 
 async function printResult({ session, cluster }: Recovery, restore: Restore): Promise<void> {
-  const { source, keys, clusterId } = restore.status;
+  const { source, newest, keys, clusterId } = restore.status;
+  const { source: kind, reason } = Object(newest);
+  // A salvage that was repeated after it had finished no longer knows what it has used.
+  const mayBeArchive = kind === undefined && cluster.hasArchive && !restore.skipArchive;
+  const from =
+    kind === "Archive" ? "the archive" : `${source}${mayBeArchive ? " or the archive" : ""}`;
   const selector = `kvcluster.io/cluster=${cluster.name},kvcluster.io/superseded`;
   const lines = [
-    `recovered ${keys ?? "the"} keys from ${source}; the other nodes are joining`,
+    `recovered ${keys ?? "the"} keys from ${from}; the other nodes are joining`,
+    ...(reason !== undefined && cluster.hasArchive ? [`Why: ${reason}`] : []),
     "After you have checked the data, delete the old volumes:",
     `  kubectl delete pvc --namespace=${cluster.namespace} --selector=${selector}`,
   ];
-  await session.print({ restore: restore.name, source, keys, clusterId }, lines.join("\n"));
+  await session.print({ restore: restore.name, source, newest, keys, clusterId }, lines.join("\n"));
 }
 
 export function addRecoverCommand(program: Command, parts: PluginParts): void {
@@ -338,9 +370,12 @@ export function addRecoverCommand(program: Command, parts: PluginParts): void {
   };
   program
     .command("recover")
-    .description("rebuild a store or shard that has no quorum from its most advanced member")
+    .description(
+      "rebuild a store or shard that has no quorum from its most advanced member or its archive",
+    )
     .summary("recover from a lost quorum")
     .option("--skip <members>", "don't wait for the volumes of these members: store-1,store-2")
+    .option("--skip-archive", "don't read the archive; writes that only it has are lost")
     .option("--dry-run", "print the KVRestore instead of creating it")
     .option("-y, --yes", "don't ask")
     .option("--wait <time>", "how long to wait until the store serves: 90s, 15m", "30m")

@@ -1,6 +1,7 @@
 /**
- * Writes the data of a stopped member, or of one for each shard, to a backup file. All work happens
- * in a temporary directory beside the file, which gets its name after it was synced and read back.
+ * Writes the data of a stopped member, or of one for each shard, to a backup file. The archive
+ * takes a member's place where it's ahead. All work happens in a temporary directory beside the
+ * file, which gets its name after it was synced and read back.
  */
 import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { rename } from "node:fs/promises";
@@ -8,30 +9,38 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { syncDirectory } from "../crypto/index.ts";
 import { firstShardState, isSharded, newestMap, type ShardState } from "../kv/index.ts";
-import type { Identity, SnapshotSource } from "../replica/index.ts";
+import { StateMachine } from "../mvcc/index.ts";
+import type { SnapshotSource } from "../replica/index.ts";
 import { encodeBackup, encodeShardedBackup } from "../service/index.ts";
 import { nextChunk } from "../shards/index.ts";
-import type { SalvagedState, StoppedMember } from "../storage/index.ts";
+import type { Salvaged, StoppedMember } from "../storage/index.ts";
+import { NewestData, type RecoveryArchive } from "./archive/recovery.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 interface Survivor {
-  readonly identity: Identity;
+  readonly identity: { readonly clusterId: string; readonly name: string };
   readonly source: SnapshotSource;
-  readonly found: SalvagedState;
+  readonly found: Salvaged;
   readonly sharding: ShardState | undefined;
+  readonly isDemoted: boolean;
 }
 
 interface Salvage {
   readonly bytes: AsyncIterable<Uint8Array>;
-  readonly found: SalvagedState | { readonly members: Readonly<Record<number, SalvagedState>> };
+  readonly found: Salvaged | { readonly members: Readonly<Record<number, Salvaged>> };
 }
 
 /** @throws Error unless the survivors are one member of each shard of one store */
 function encode(survivors: readonly Survivor[]): Salvage {
   const [only, ...others] = survivors;
+  const salvage = {
+    firstRevision: Math.max(...survivors.map(({ found }) => found.firstRevision ?? 0)),
+    // A demotion applies to the whole store, and some survivors may have missed it.
+    isReadOnly: survivors.some(({ found, isDemoted }) => isDemoted || found.isReadOnly),
+  };
   if (only !== undefined && others.length === 0 && !isSharded(only.sharding))
-    return { bytes: encodeBackup(only.identity, only.source), found: only.found };
+    return { bytes: encodeBackup({ ...only.identity, salvage }, only.source), found: only.found };
   const maps = survivors.flatMap(({ sharding }) => sharding?.map ?? []);
   if (maps.length === 0) throw new Error("the store isn't sharded: name only one data directory");
   const map = newestMap(maps);
@@ -46,22 +55,67 @@ function encode(survivors: readonly Survivor[]): Salvage {
     throw new Error(`${extra.identity.name} repeats a shard, or isn't in this store: ${advice}`);
   const name = shards.map(({ identity }) => identity.name).join(", ");
   const origin = { clusterId: map.shards[0]?.clusterId ?? "", name, isPointInTime: false };
-  const bytes = encodeShardedBackup(origin, {
-    revision: Math.max(...shards.map(({ source }) => source.revision)),
-    states: shards.map(({ sharding }, shard) => sharding ?? firstShardState(shard, map)),
-    parts: shards.map(({ source }) => ({ next: () => nextChunk(source), close: source.close })),
-  });
+  const bytes = encodeShardedBackup(
+    { ...origin, salvage },
+    {
+      revision: Math.max(...shards.map(({ source }) => source.revision)),
+      states: shards.map(({ sharding }, shard) => sharding ?? firstShardState(shard, map)),
+      parts: shards.map(({ source }) => ({ next: () => nextChunk(source), close: source.close })),
+    },
+  );
   const members = Object.fromEntries(shards.map(({ found }, shard) => [shard, found]));
   return { bytes, found: { members } };
+}
+
+/** The cluster ID of a shard that the survivors know of, and that none of them belongs to. */
+function missingShard(survivors: readonly Survivor[]): string | undefined {
+  const maps = survivors.flatMap(
+    ({ sharding }) => (isSharded(sharding) ? sharding?.map : []) ?? [],
+  );
+  if (maps.length === 0) return undefined;
+  const ids = survivors.map(({ identity }) => identity.clusterId);
+  return newestMap(maps).shards.find(({ clusterId }) => !ids.includes(clusterId))?.clusterId;
+}
+
+export interface SalvageRequest {
+  readonly members: readonly StoppedMember[];
+  readonly archive: RecoveryArchive;
+}
+
+/** Each export stays open until `use` returns. */
+function exportAll<T>(
+  { members, archive, scratch }: SalvageRequest & { readonly scratch: string },
+  use: (survivors: readonly Survivor[]) => Promise<T>,
+): Promise<T> {
+  const open = (opened: readonly Survivor[]): Promise<T> => {
+    const next =
+      members[opened.length] ?? (typeof archive === "string" ? undefined : missingShard(opened));
+    if (next === undefined) return use(opened);
+    const identity =
+      typeof next === "string" ? { clusterId: next, name: "archive" } : next.identity;
+    return new NewestData(next, archive).salvage(`${scratch}/${opened.length}`, (engine, found) => {
+      const state = StateMachine.open(engine);
+      const backup = state.exportBackup();
+      const source: SnapshotSource = {
+        ...{ metadata: backup.metadata, revision: backup.revision },
+        next: (done) => done(backup.next()),
+        close: () => backup.close(),
+      };
+      const { sharding, demotedAt } = state.summary.settings;
+      const isDemoted = demotedAt !== undefined;
+      return open([...opened, { identity, source, found, sharding, isDemoted }]);
+    });
+  };
+  return open([]);
 }
 
 /**
  * Needs disk space for a copy of each member's state and for the file.
  * @param check reads the finished file before it is renamed; its result is part of the result
- * @throws StorageError as `StoppedMember.salvage`; an existing `file` is then unchanged
+ * @throws as `NewestData.salvage`; an existing `file` is then unchanged
  */
 export async function salvageToFile<T extends object>(
-  members: readonly StoppedMember[],
+  request: SalvageRequest,
   file: string,
   check: (path: string) => Promise<T>,
 ): Promise<Salvage["found"] & T> {
@@ -74,19 +128,11 @@ export async function salvageToFile<T extends object>(
   for (const signal of STOP_SIGNALS) process.once(signal, stop);
   try {
     const partial = `${scratch}/backup`;
-    // Each export stays open until its callback returns.
-    const write = async (opened: readonly Survivor[]): Promise<Salvage["found"]> => {
-      const member = members[opened.length];
-      if (member !== undefined) {
-        return await member.exportBackup(`${scratch}/${opened.length}`, (source, found, sharding) =>
-          write([...opened, { identity: member.identity, source, found, sharding }]),
-        );
-      }
-      const { bytes, found } = encode(opened);
-      await pipeline(bytes, createWriteStream(partial, { mode: 0o600, flush: true }));
-      return found;
-    };
-    const found = await write([]);
+    const found = await exportAll({ ...request, scratch }, async (survivors) => {
+      const salvage = encode(survivors);
+      await pipeline(salvage.bytes, createWriteStream(partial, { mode: 0o600, flush: true }));
+      return salvage.found;
+    });
     const checked = await check(partial);
     await rename(partial, file);
     syncDirectory(dirname(file));

@@ -16,12 +16,21 @@
  *     --if-blank                 succeed without a change if the node already has data
  *     --result-file FILE         also write the result there
  *
+ * Both kinds of salvage use the archive where it's ahead of a member:
+ *     --archive URL              default for a restore: the setting `backup.url`
+ *     --skip-archive             use only the members' data
+ *     --key-ring, --recovery-key, --key-service     its keys; a restore has those of the node
+ *
  * It prints one JSON document, or a message on standard error.
  */
 
 import { createReadStream, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import { ArchiveError } from "../archive/index.ts";
+import type { RecoveryArchive } from "../backup/archive/recovery.ts";
+import { NewestData } from "../backup/archive/recovery.ts";
+import { openRecoveryArchive } from "../backup/archive/recovery-archive.ts";
 import { download, isWebAddress } from "../backup/download.ts";
 import { awaitKeyService, KEY_SERVICE_WAIT_MS } from "../backup/key-service.ts";
 import { salvageToFile } from "../backup/salvage.ts";
@@ -35,6 +44,7 @@ import {
   keyIdOf,
   loadKeyRing,
   loadSavedKeyRing,
+  parseKeyRing,
   ValueCipher,
   WrappedKeys,
   wrapKeyRing,
@@ -51,6 +61,8 @@ import {
 } from "../storage/index.ts";
 
 const exitCodes = { done: 0, failed: 1, usage: 2 } as const;
+
+const ending = new AbortController();
 
 class UsageError extends Error {}
 
@@ -95,8 +107,8 @@ async function check(file: string, cipher: ValueCipher | null): Promise<CheckedB
  * from the same backup before.
  */
 function revisionAfter(bump: number | null, nowMs: number) {
-  return (revision: number): number => {
-    const next = bump === null ? nowMs * 1000 : revision + bump;
+  return (revision: number, revisionMin = 0): number => {
+    const next = Math.max(revisionMin, bump === null ? nowMs * 1000 : revision + bump);
     if (next > revision && Number.isSafeInteger(next)) return next;
     throw new UsageError(
       `revision ${next} can't follow revision ${revision} of the backup: check the clock, or set ` +
@@ -193,8 +205,40 @@ function report(result: object, resultFile: string | null): object {
   return result;
 }
 
+interface ArchiveFlags {
+  readonly rest: readonly string[];
+  /** @param node the settings and the key ring of a restore */
+  open(node?: { readonly config: Config; readonly ring: KeyRing }): Promise<RecoveryArchive>;
+}
+
+function readArchiveFlags(words: readonly string[]): ArchiveFlags {
+  const url = takeFlag(words, "--archive");
+  const ringFile = takeFlag(url.rest, "--key-ring");
+  const recoveryKey = takeFlag(ringFile.rest, "--recovery-key");
+  const service = takeFlag(recoveryKey.rest, "--key-service");
+  const isSkipped = service.rest.includes("--skip-archive");
+  if (isSkipped && url.value !== null)
+    throw new UsageError("use only one of --archive and --skip-archive");
+  const open: ArchiveFlags["open"] = async (node) => {
+    if (isSkipped) return "skipped";
+    const [file, socket] = [ringFile.value, service.value ?? node?.config.keyService.socket ?? ""];
+    const loadRing = async (): Promise<KeyRing | null> =>
+      file === null
+        ? (node?.ring ?? null)
+        : await openRing(socket, (wrapped) => loadSavedKeyRing(file, wrapped));
+    const unwrap = (text: string, path: string): Promise<KeyRing> =>
+      openRing(socket, (wrapped) => parseKeyRing(text, path, wrapped));
+    const unwrapRing = socket === "" ? null : unwrap;
+    const keys = { loadRing, unwrapRing, recoveryKeyFile: recoveryKey.value ?? undefined };
+    const named = url.value ?? node?.config.backup.url ?? "";
+    return await openRecoveryArchive(named, keys, ending.signal);
+  };
+  return { open, rest: service.rest.filter((word) => word !== "--skip-archive") };
+}
+
 async function salvage(words: readonly string[]): Promise<object> {
-  const { value: resultFile, rest } = takeFlag(words, "--result-file");
+  const archiveFlags = readArchiveFlags(words);
+  const { value: resultFile, rest } = takeFlag(archiveFlags.rest, "--result-file");
   const isDryRun = rest.includes("--dry-run");
   const names = rest.filter((word) => word !== "--dry-run");
   const directories = isDryRun ? names : names.slice(0, -1);
@@ -209,9 +253,10 @@ async function salvage(words: readonly string[]): Promise<object> {
     const { clusterId: _id, node: _node, createdAt: _at, ...contents } = await check(path, null);
     return contents;
   };
+  const archive = await archiveFlags.open();
   const open = (members: readonly StoppedMember[]): Promise<object> => {
     const directory = directories[members.length];
-    if (directory === undefined) return salvageToFile(members, file, summarize);
+    if (directory === undefined) return salvageToFile({ members, archive }, file, summarize);
     return withMember(directory, (member) => open([...members, member]));
   };
   return report(await open([]), resultFile);
@@ -221,7 +266,8 @@ async function restore(words: readonly string[]): Promise<object> {
   const isWaiting = words.includes("--wait-for-key-service");
   const others = words.filter((word) => word !== "--wait-for-key-service");
   const { value: survivor, rest } = takeFlag(others, "--salvage");
-  const [backup = "", ...flags] = survivor === null ? rest : ["", ...rest];
+  const archiveFlags = readArchiveFlags(rest);
+  const [backup = "", ...flags] = survivor === null ? rest : ["", ...archiveFlags.rest];
   if (survivor === null && (backup === "" || backup.startsWith("--"))) {
     throw new UsageError("name a backup file first, or a data directory with --salvage");
   }
@@ -260,7 +306,10 @@ async function restore(words: readonly string[]): Promise<object> {
             }),
             ...(choice && { choice }),
           })
-        : withMember(survivor, (member) => restoreFrom({ type: "member", member }));
+        : withMember(survivor, async (member) => {
+            const archive = await archiveFlags.open({ config, ring });
+            return await restoreFrom({ type: "member", member: new NewestData(member, archive) });
+          });
     return report(await result, resultFile);
   } finally {
     directory.close();
@@ -312,7 +361,8 @@ async function run([command, ...words]: readonly string[]): Promise<object> {
 
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  if (error instanceof StorageError) return `${error.code}: ${error.message}`;
+  if (error instanceof StorageError || error instanceof ArchiveError)
+    return `${error.code}: ${error.message}`;
   if (!(error instanceof CryptoError)) return error.message;
   if (error.code === "KEY_SERVICE_UNAVAILABLE") return error.message;
   return `${error.message}; use the key ring of the cluster that the data came from`;
@@ -325,4 +375,6 @@ try {
   process.stderr.write(`${messageOf(error)}\n`);
   const isUsage = error instanceof UsageError || error instanceof ConfigError;
   process.exitCode = isUsage ? exitCodes.usage : exitCodes.failed;
+} finally {
+  ending.abort();
 }

@@ -111,6 +111,10 @@ export class ArchivedState {
     return this.#bookmark?.rekeyed !== undefined;
   }
 
+  get isBuilt(): boolean {
+    return this.#built !== null;
+  }
+
   /** The result of the last `advance`, and the full backup that it began with. */
   get built(): Built {
     if (this.#built === null) throw new Error("no state has been built");

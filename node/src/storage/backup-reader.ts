@@ -177,6 +177,8 @@ export class BackupError extends Error {
 
 export interface BackupHeader {
   readonly fields: Readonly<Record<string, unknown>>;
+  /** null unless a salvage has written the file. */
+  readonly salvage: { readonly firstRevision: number; readonly isReadOnly: boolean } | null;
   /** null for an unsharded store. `revision` is the highest of any shard. */
   readonly shards:
     | (RestoredShards & { readonly revision: number; readonly isPointInTime: boolean })
@@ -254,10 +256,21 @@ async function readHeader(stream: ByteStream): Promise<BackupHeader> {
   const text = (await stream.take(length)).toString("utf8");
   try {
     const fields = { ...JSON.parse(text) };
-    return { fields, shards: hasShards ? decodeShards(fields) : null };
+    return {
+      fields,
+      salvage: decodeSalvage(fields),
+      shards: hasShards ? decodeShards(fields) : null,
+    };
   } catch (cause) {
     throw new BackupError("the header is damaged", { cause });
   }
+}
+
+function decodeSalvage({ salvage }: BackupHeader["fields"]): BackupHeader["salvage"] {
+  if (salvage === undefined) return null;
+  const { firstRevision, isReadOnly } = Object(salvage);
+  if (!Number.isSafeInteger(firstRevision)) throw new DecodeError("no first revision");
+  return { firstRevision, isReadOnly: isReadOnly === true };
 }
 
 function decodeShards(fields: BackupHeader["fields"]): BackupHeader["shards"] {

@@ -18,7 +18,9 @@ export type { BuiltState, StateSource } from "./data-dir/restore-member.ts";
 export { chooseShard, type ShardChoice } from "./data-dir/restore-shard.ts";
 export {
   inspectDataDirectory,
+  type Salvaged,
   type SalvagedState,
+  type SalvageSource,
   StoppedMember,
 } from "./data-dir/stopped-member.ts";
 export { forkEngine, recreateEngine, removeEngine, reopenEngine } from "./engine/recreate.ts";

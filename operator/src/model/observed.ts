@@ -121,6 +121,8 @@ export type RestoreOutcome =
       readonly clusterId: string;
       readonly keys: number | null;
       readonly revision: number | null;
+      /** Only after a salvage, and missing in the same case. */
+      readonly newest?: { readonly source: "Member" | "Archive"; readonly reason: string };
     }
   | { readonly type: "failed"; readonly why: string }
   /** It has failed, and the kubelet restarts it. */

@@ -28,6 +28,7 @@ interface SimRecoveryPod extends ObservedRecoveryPod {
   /** Names of the claims that it mounts. Without a target, it only inspects. */
   readonly source: string;
   readonly target: string | null;
+  readonly readsArchive: boolean;
   readonly endsAt: number;
   outcome: RecoveryOutcome;
 }
@@ -48,6 +49,8 @@ export class SimRecovery {
   commits = 0;
   /** Names of claims whose logs are damaged in a way that only a replay finds. */
   readonly unreplayable: Set<string> = new Set();
+  /** How the archive compares with any member. */
+  archive: "behind" | "ahead" | "unreadable" = "behind";
   readonly #world: World;
   #versions = 0;
 
@@ -61,7 +64,10 @@ export class SimRecovery {
     const clusterId = cluster.status?.clusterId ?? "";
     this.#save({
       metadata: { ...cluster.metadata, name, uid: kubernetes.newUid(), generation: 1 },
-      spec: { cluster: kubernetes.name, salvage: { clusterId, skipMembers: [], ...salvage } },
+      spec: {
+        cluster: kubernetes.name,
+        salvage: { clusterId, skipMembers: [], skipArchive: false, ...salvage },
+      },
     });
   }
 
@@ -71,9 +77,10 @@ export class SimRecovery {
     return restore;
   }
 
-  skip(skipMembers: readonly string[]): void {
+  skip(skipMembers: readonly string[], skipArchive = false): void {
     const { spec, ...restore } = this.get();
-    this.#save({ ...restore, spec: { ...spec, salvage: { ...spec.salvage, skipMembers } } });
+    const salvage = { ...spec.salvage, skipMembers, skipArchive };
+    this.#save({ ...restore, spec: { ...spec, salvage } });
   }
 
   /** The user deletes the KVRestores, and the garbage collector what they own. */
@@ -120,6 +127,7 @@ export class SimRecovery {
       ...{ name, subject, uid: kubernetes.newUid(), isLeaving: false, deletingUntil: null },
       intent: annotations[INTENT_ANNOTATION] ?? null,
       ...{ source: claimOf(true) ?? "", target: claimOf(false) },
+      readsArchive: JSON.stringify(spec).includes('"--archive"'),
       endsAt: now + RUNS_MS,
       outcome: { type: "running", problem: null },
     });
@@ -189,23 +197,28 @@ export class SimRecovery {
       } else if (this.#claim(pod.target)?.capacity === null) {
         pod.outcome = { type: "running", problem: "Unschedulable: it has an unbound claim" };
       } else if (now >= pod.endsAt) {
-        pod.outcome =
-          pod.target === null ? inspect(source.disk) : this.#salvage(source, pod.target);
+        pod.outcome = pod.target === null ? inspect(source.disk) : this.#salvage(source, pod);
       }
     }
   }
 
   /** As the program with `--if-blank`: data that is there stays. */
-  #salvage({ name, disk }: SimClaim, targetName: string): RecoveryOutcome {
-    const target = this.#claim(targetName);
+  #salvage({ name, disk }: SimClaim, pod: SimRecoveryPod): RecoveryOutcome {
+    const target = this.#claim(pod.target);
     if (target === undefined || disk === null) return { type: "failed", why: "it has no volume" };
     if (this.unreplayable.has(name)) return { type: "failed", why: "the log is damaged" };
+    const archive = pod.readsArchive ? this.archive : "skipped";
+    if (archive === "unreadable") return { type: "failed", why: "ARCHIVE_REQUIRED: it is down" };
     target.disk ??= this.#world.store.salvage(disk, target.uid);
-    return { type: "restored", clusterId: target.disk.clusterId, keys: 1, revision: 1 };
+    const source = archive === "ahead" ? "Archive" : "Member";
+    const newest = { source, reason: `the archive is ${archive}` } as const;
+    return { type: "restored", clusterId: target.disk.clusterId, keys: 1, revision: 1, newest };
   }
 
   observePods(): readonly ObservedRecoveryPod[] {
-    return this.pods.map(({ source: _source, target: _target, endsAt: _endsAt, ...pod }) => pod);
+    return this.pods.map(
+      ({ source: _source, target: _target, endsAt: _endsAt, readsArchive: _reads, ...pod }) => pod,
+    );
   }
 }
 

@@ -1,10 +1,11 @@
 /** `RESTORE` and `RECOVER` with a sharded store. */
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { KVStoreClient } from "@kvcluster/client";
+import { archived } from "../archive/archive.test-kit.ts";
 import { chooseShardedPorts, type LocalRun, makeDirectory, run } from "./launched.test-kit.ts";
 
 const KEYS = ["a/key", "z/key"];
@@ -45,4 +46,30 @@ test("a sharded store is restored, loses the quorum of one shard, and recovers",
   await killed.ended();
   await verifyAndStop(run({ ...env, NODES: "1" }));
   assert.equal(readdirSync(join(data, "removed")).filter((name) => /node-1/.test(name)).length, 2);
+});
+
+test("a shard without a survivor comes from the archive, and the demotion stays", async () => {
+  const [data, bucket] = [makeDirectory(), join(makeDirectory(), "bucket")];
+  const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
+  const first = run({ ...env, SHARDS: "2", ARCHIVE: `file://${bucket}` });
+  await using client = await connect(first);
+  for (const key of KEYS) await client.put(key, "");
+  await client.admin.demoteCluster();
+  await archived(client, (await client.status()).revision);
+  assert.equal(await first.interrupt(), 0, first.output);
+
+  rmSync(join(data, "shard-1/node-1/data"), { recursive: true });
+  renameSync(bucket, `${bucket}-unmounted`);
+  const stopped = run({ ...env, RECOVER: "1" });
+  await stopped.ended();
+  assert.match(stopped.output, /ARCHIVE_REQUIRED.*SKIP_ARCHIVE=1/);
+  // The nodes that checked for a quorum may have created it again.
+  rmSync(bucket, { recursive: true, force: true });
+  renameSync(`${bucket}-unmounted`, bucket);
+  const recovered = run({ ...env, RECOVER: "1" });
+  await recovered.shows(/Using the archive for shard 1: no member has data/);
+  await using after = await connect(recovered);
+  await assert.rejects(after.put("z/new", ""), { code: "DEMOTED" });
+  await after.admin.promoteCluster({ force: true });
+  await verifyAndStop(recovered);
 });

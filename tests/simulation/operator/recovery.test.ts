@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { conditionOf, type KVClusterSpec } from "../../../operator/src/model/index.ts";
 import { restoreReasons } from "../../../operator/src/model/plan/recovery/requests.ts";
+import { clusterWith } from "../../../operator/testing/model/desired.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 import { draw, seed } from "../../budget.test-kit.ts";
 import { endState, type RunOptions, Stage } from "./scenario.test-kit.ts";
@@ -449,4 +450,30 @@ test("the documentation explains every reason of a KVRestore", () => {
   );
   const documented = [...page.matchAll(/^\| \w+ \| `(\w+)` \|/gm)].map(([, reason]) => reason);
   assert.deepEqual(documented.toSorted(), restoreReasons.toSorted());
+});
+
+async function recoverArchived(archive: World["recovery"]["archive"]): Promise<Stage> {
+  const { backup } = clusterWith({ backup: { s3: { url: "s3://backups/demo" } } }).spec;
+  const stage = await install({}, backup && { backup });
+  await lose(stage, 0, 1);
+  stage.world.recovery.archive = archive;
+  stage.world.recovery.request();
+  return stage;
+}
+
+test("a recovery reads the archive, and reports that it was ahead", async () => {
+  const stage = await recoverArchived("ahead");
+  await until(stage, isRecovered);
+  assert.equal(stage.world.recovery.get().status?.newest?.source, "Archive");
+  assert.match(messageOf(stage.world), /the archive is ahead/);
+});
+
+test("a recovery waits for an unreadable archive until it is skipped", async () => {
+  const stage = await recoverArchived("unreadable");
+  const { recovery } = stage.world;
+  await until(stage, (world) => /it is down.*recover demo --skip-archive/.test(messageOf(world)));
+  assert.equal(recovery.commits, 0);
+  recovery.skip([], true);
+  await until(stage, isRecovered);
+  assert.match(messageOf(stage.world), /the archive is skipped/);
 });

@@ -15,12 +15,18 @@ import type { Identity as NodeIdentity, SnapshotSource, StateAge } from "../../r
 import { nextChunk, type StoreSnapshot } from "../../shards/index.ts";
 
 type Parts = AsyncGenerator<Uint8Array, null>;
-type Origin = Readonly<Record<"clusterId" | "name", string>>;
+interface Origin {
+  readonly clusterId: string;
+  readonly name: string;
+  /** Set by a salvage: a restore of the file recovers the store, and so keeps its demotion. */
+  readonly salvage?: { readonly firstRevision: number; readonly isReadOnly: boolean };
+}
 
 /** The bytes before the first chunk. */
-function encodeHeader(version: number, { clusterId, name }: Origin, fields: object): Uint8Array {
+function encodeHeader(version: number, origin: Origin, fields: object): Uint8Array {
+  const { clusterId, name, salvage } = origin;
   const createdAt = new Date().toISOString();
-  const header = JSON.stringify({ clusterId, node: name, createdAt, ...fields });
+  const header = JSON.stringify({ clusterId, node: name, createdAt, salvage, ...fields });
   const magic = Buffer.from(BACKUP_MAGIC, "latin1");
   return new ByteWriter(1024).raw(magic).u8(version).text(header).finish();
 }

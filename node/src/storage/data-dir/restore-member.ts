@@ -22,12 +22,12 @@ import type { LogOptions } from "../log/log.ts";
 import type { BootstrapRequest } from "./bootstrap.ts";
 import { beginMember, finishMember, stateName } from "./member-files.ts";
 import { chooseShard, restoreOnlyShard, type ShardChoice } from "./restore-shard.ts";
-import type { SalvagedState, StoppedMember } from "./stopped-member.ts";
+import type { Salvaged, SalvageSource } from "./stopped-member.ts";
 
 export interface RestoreRequest extends BootstrapRequest {
   readonly log: LogOptions;
-  /** The first revision of the new cluster, given that of the backup. */
-  readonly revisionAfter: (revision: number) => number;
+  /** The first revision of the new cluster, given that of the backup and the lowest allowed. */
+  readonly revisionAfter: (revision: number, revisionMin?: number) => number;
   /** Called with each key and its sealed value; what it throws ends the restore. */
   readonly onValue: (key: Uint8Array, sealed: Uint8Array) => void;
   /** Called when the state is complete, while the node is still blank. */
@@ -49,14 +49,14 @@ export type StateSource =
       readonly bytes: AsyncIterable<Uint8Array>;
       readonly choice?: ShardChoice;
     }
-  | { readonly type: "member"; readonly member: StoppedMember };
+  | { readonly type: "member"; readonly member: SalvageSource };
 
 export interface Restored {
   readonly identity: Identity;
   readonly keys: number;
   readonly revision: Revision;
   /** Only if the source was a stopped member. */
-  readonly salvaged?: SalvagedState;
+  readonly salvaged?: Salvaged;
 }
 
 /** @throws BackupError, StorageError: the node is still blank */
@@ -97,7 +97,7 @@ interface RestoredState {
   readonly state: StateSummary;
   /** Without the copies of other shards' keys, which the shard purges once it runs. */
   readonly keys?: number;
-  readonly salvaged?: SalvagedState;
+  readonly salvaged?: Salvaged;
 }
 
 async function restoreState(
@@ -137,16 +137,22 @@ async function fromBackup(
 function fromMember(
   path: string,
   request: RestoreRequest,
-  member: StoppedMember,
+  member: SalvageSource,
 ): Promise<RestoredState> {
   return member.salvage(path, async (engine, salvaged) => {
     const summary = await checkState(engine, request.onValue);
     const sharding = salvageShard(summary, request);
-    return {
-      state: found(engine, request, { ...summary, sharding, lineage: { origin: "recovery" } }),
-      salvaged,
-    };
+    const lineage = recoveryOf(salvaged);
+    return { state: found(engine, request, { ...summary, sharding, lineage }), salvaged };
   });
+}
+
+interface Lineage extends Pick<NewCluster, "origin" | "isReadOnly"> {
+  readonly revisionMin?: number;
+}
+
+function recoveryOf({ firstRevision = 0, isReadOnly = false }: Salvaged): Lineage {
+  return { origin: "recovery", isReadOnly, revisionMin: firstRevision };
 }
 
 /**
@@ -166,12 +172,12 @@ function found(
   request: RestoreRequest,
   old: StateSummary & {
     readonly sharding: ShardState | undefined;
-    readonly lineage?: Pick<NewCluster, "origin" | "isReadOnly">;
+    readonly lineage: Lineage;
   },
 ): StateSummary {
   return forceNewCluster(engine, {
     configuration: { members: [onlyMember(request, old.appliedIndex)] },
-    revision: toRevision(request.revisionAfter(old.revision)),
+    revision: toRevision(request.revisionAfter(old.revision, old.lineage.revisionMin)),
     sharding: old.sharding,
     ...old.lineage,
   });
@@ -183,8 +189,11 @@ async function importState(
   { bytes, choice }: BackupSource,
 ): Promise<RestoredState> {
   const { header, chunks } = await readBackup(bytes);
-  const { shards } = header;
-  const revision = toRevision(shards === null ? 0 : request.revisionAfter(shards.revision));
+  const { shards, salvage } = header;
+  const lineage = salvage === null ? {} : recoveryOf(salvage);
+  const revision = toRevision(
+    shards === null ? 0 : request.revisionAfter(shards.revision, lineage.revisionMin),
+  );
   const chosen = chooseShard(header, choice, revision);
   let keys = 0;
   const state = new SnapshotImport(engine, null, (row) => {
@@ -200,12 +209,15 @@ async function importState(
   if (summary === null) throw new BackupError("the backup's snapshot is incomplete");
   if (chosen === undefined) {
     const sharding = restoreOnlyShard(summary.settings.sharding, request);
-    return { state: found(engine, request, { ...summary, sharding }) };
+    return { state: found(engine, request, { ...summary, sharding, lineage }) };
   }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
   // After a salvage, a lease may have keys outside the span that shard 0 knows.
   const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
-  return { state: forceNewCluster(engine, { configuration, revision, sharding }), keys };
+  return {
+    state: forceNewCluster(engine, { configuration, revision, sharding, ...lineage }),
+    keys,
+  };
 }
 
 /** As at a bootstrap, its id is the index of the entry that its membership comes from. */

@@ -5,9 +5,15 @@
  */
 import { resolve } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { ShardState } from "../../kv/index.ts";
-import { corrupt, replay, StateMachine, StorageError, withAdvice } from "../../mvcc/index.ts";
-import type { Identity, SnapshotSource } from "../../replica/index.ts";
+import {
+  corrupt,
+  type Engine,
+  replay,
+  StateMachine,
+  StorageError,
+  withAdvice,
+} from "../../mvcc/index.ts";
+import type { Identity } from "../../replica/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
 import { removeUnprovenLog } from "../engine/rocksdb-wal.ts";
 import { type OpenFile, readOnlyFiles, realFiles } from "../files.ts";
@@ -48,6 +54,22 @@ export interface SalvagedState extends MemberSummary {
    * of them may or may not have been committed.
    */
   readonly unconfirmedEntries: number;
+}
+
+/** The data that a recovery starts with. The member's fields are absent if there was none. */
+export interface Salvaged extends Partial<SalvagedState> {
+  /** Which of the two had the newest data, and a sentence that says how they compare. */
+  readonly source?: "member" | "archive";
+  readonly reason?: string;
+  /** The new cluster begins at this revision or later. */
+  readonly firstRevision?: number;
+  /** It begins demoted, although the data has no demotion. */
+  readonly isReadOnly?: boolean;
+}
+
+/** Builds that data in `target`, a new directory, and closes the engine after `use`. */
+export interface SalvageSource {
+  salvage<T>(target: string, use: (engine: Engine, found: Salvaged) => Promise<T>): Promise<T>;
 }
 
 export type DirectoryContents =
@@ -145,28 +167,6 @@ export class StoppedMember {
     } catch (error) {
       throw withAdvice(error, ADVICE);
     }
-  }
-
-  /**
-   * Like `salvage`, but `use` gets the result as the chunks of a backup.
-   * @param scratch a new directory, which the caller removes
-   */
-  exportBackup<T>(
-    scratch: string,
-    use: (source: SnapshotSource, found: SalvagedState, sharding?: ShardState) => Promise<T>,
-  ): Promise<T> {
-    return this.salvage(scratch, (engine, found) => {
-      const state = StateMachine.open(engine);
-      const { sharding } = state.summary.settings;
-      const backup = state.exportBackup();
-      const { metadata, revision } = backup;
-      const close = (): void => backup.close();
-      return use(
-        { metadata, revision, next: (done) => done(backup.next()), close },
-        found,
-        sharding,
-      );
-    });
   }
 
   close(): void {

@@ -138,7 +138,10 @@ function restoredFrom(message: string): RestoreOutcome {
   const clusterId = textOf(at(result, "identity", "clusterId"));
   if (clusterId === null) return { type: "failed", why: "it ended without a result" };
   const [keys, revision] = [numberOf(at(result, "keys")), numberOf(at(result, "revision"))];
-  return { type: "restored", clusterId, keys, revision };
+  const reason = textOf(at(result, "salvaged", "reason"))?.slice(0, MESSAGE_CHARACTERS_MAX);
+  const source = at(result, "salvaged", "source") === "archive" ? "Archive" : "Member";
+  const newest = reason === undefined ? {} : { newest: { source, reason } as const };
+  return { type: "restored", clusterId, keys, revision, ...newest };
 }
 
 /** @param plan the document that `backup-tool plan` writes */

@@ -3,7 +3,7 @@
  * runs once, and its status is final afterwards.
  */
 import Type, { type TInteger, type TString } from "typebox";
-import { checked, list, objectName, oneOf, text } from "./fields.ts";
+import { checked, flag, list, objectName, oneOf, text } from "./fields.ts";
 import type { JsonObject } from "./json.ts";
 import { metadataSchema } from "./schema.ts";
 import { conditionFields } from "./status-schema.ts";
@@ -35,8 +35,17 @@ const salvage = Type.Object(
       default: [],
       unique: "value",
     }),
+    skipArchive: flag(
+      "Don't read the archive of `spec.backup`. Writes that only it has are lost. Can be changed " +
+        "while the recovery runs.",
+      false,
+    ),
   },
-  { description: "Rebuilds the store from the most advanced member that still has its volume." },
+  {
+    description:
+      "Rebuilds the store from the most advanced member that still has its volume, or from the " +
+      "archive if that is ahead.",
+  },
 );
 
 const spec = Type.Object(
@@ -91,7 +100,18 @@ const status = Type.Object(
     volumes: Type.Optional(
       list(volume, { description: "The volumes that were read.", max: 64, unique: "name" }),
     ),
-    source: Type.Optional(string("Member whose data the new cluster starts with.")),
+    source: Type.Optional(string("The most advanced member.")),
+    newest: Type.Optional(
+      Type.Object(
+        {
+          source: oneOf("`Member` is the one in `status.source`.", {
+            values: ["Member", "Archive"],
+          }),
+          reason: string("How the two compare.", VOLUME_MESSAGE_CHARACTERS_MAX),
+        },
+        { description: "Where the new cluster's data came from." },
+      ),
+    ),
     clusterId: Type.Optional(string("ID of the new cluster.")),
     keys: Type.Optional(count("Keys that were recovered.")),
   },

@@ -9,6 +9,7 @@ import type { KubeObject, OwnerReference } from "../kube-object.ts";
 import {
   API_GROUP,
   API_VERSION,
+  ARCHIVE_LABEL,
   archiveVolumes,
   childLabels,
   claimName,
@@ -25,6 +26,7 @@ import {
   shardName,
 } from "../names.ts";
 import { shardNumberOf, storeLabels, storeOf } from "../store.ts";
+import { archiveUrl, locationMounts, locationVolumes } from "./archive/location.ts";
 import type { DesiredInputs } from "./inputs.ts";
 import { withIntent } from "./intent.ts";
 import { isJsonObject, type JsonObject } from "./json.ts";
@@ -195,17 +197,31 @@ export function buildInspectionPod(inputs: DesiredInputs, job: VolumeJob): KubeO
   });
 }
 
-/** Applies a member's whole log, and writes the result to a new volume as a new cluster. */
+/**
+ * Applies a member's whole log, and writes the result to a new volume as a new cluster. It uses the
+ * archive where that is ahead.
+ */
 export function buildSalvagePod(
   inputs: DesiredInputs,
-  job: VolumeJob & { readonly generation: number },
+  job: VolumeJob & { readonly generation: number; readonly skipArchive: boolean },
 ): KubeObject {
+  const { cluster } = inputs;
+  const backup = job.skipArchive ? undefined : cluster.spec.backup;
+  const archive = backup ? ["--archive", escapeArgument(archiveUrl(backup))] : ["--skip-archive"];
   return buildToolPod(inputs, {
     ...readingVolume(job),
     command: "restore",
-    args: ["--salvage", sourceDirectory, "--if-blank"],
-    target: claimVolume(claimName(inputs.cluster.metadata.name, 0, job.generation)),
+    args: ["--salvage", sourceDirectory, ...archive, "--if-blank"],
+    target: claimVolume(claimName(cluster.metadata.name, 0, job.generation)),
+    ...(backup && { labels: { [ARCHIVE_LABEL]: storeOf(cluster).name } }),
+    volumes: locationVolumes(backup),
+    mounts: locationMounts(backup),
   });
+}
+
+/** The kubelet expands `$(NAME)` and `$$` in arguments. */
+export function escapeArgument(argument: string): string {
+  return argument.replaceAll("$", () => "$$");
 }
 
 /**

@@ -18,7 +18,13 @@ import { parseTime } from "../../time.ts";
 import type { DesiredInputs } from "../inputs.ts";
 import type { JsonObject } from "../json.ts";
 import { childMetadata } from "../metadata.ts";
-import { buildToolPod, claimVolume, firstMembers, type ToolPod } from "../restore.ts";
+import {
+  buildToolPod,
+  claimVolume,
+  escapeArgument,
+  firstMembers,
+  type ToolPod,
+} from "../restore.ts";
 import { stableHash } from "../stable-hash.ts";
 import { claimSpec } from "../stateful-set.ts";
 import {
@@ -44,8 +50,8 @@ function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: Archive
   return buildToolPod(inputs, {
     ...pod,
     tool: "backup-tool",
-    // The kubelet expands $(NAME) and $$, and a plan has the user's prefixes.
-    args: args.map((argument) => argument.replaceAll("$", () => "$$")),
+    // A plan has the user's prefixes.
+    args: args.map(escapeArgument),
     source: null,
     labels: { [ARCHIVE_LABEL]: storeOf(inputs.cluster).name },
     volumes: [...locationVolumes(location), ...(pod.volumes ?? [])],

@@ -22,10 +22,11 @@ export function planRecovery(
 ): readonly KubeAction[] {
   if (recovery === null) return [...planPods(observed, []), ...supersedeOldClaims(observed)];
   const { inspections, salvage } = recovery;
+  const { skipArchive } = recovery.request.spec.salvage;
   const wanted = inspections.map((job) => ({ ...job, object: buildInspectionPod(inputs, job) }));
   // The last inspection pod is deleted first, so that the quota of one pod is enough.
   if (salvage?.target != null && inspections.length === 0) {
-    wanted.push({ ...salvage, object: buildSalvagePod(inputs, salvage) });
+    wanted.push({ ...salvage, object: buildSalvagePod(inputs, { ...salvage, skipArchive }) });
   }
   return [
     ...forceStop(observed),

@@ -26,7 +26,7 @@ interface Verdict {
   readonly message: string;
   /** It can't continue until somebody acts. */
   readonly isBlocked?: boolean;
-  readonly details?: Pick<KVRestoreStatus, "volumes" | "source" | "clusterId" | "keys">;
+  readonly details?: Pick<KVRestoreStatus, "volumes" | "source" | "newest" | "clusterId" | "keys">;
 }
 
 /**
@@ -131,10 +131,11 @@ function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
 }
 
 function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recovery): Verdict {
-  const { clusterId, keys = null } = salvage?.result ?? {};
+  const { clusterId, newest, keys = null } = salvage?.result ?? {};
   const details = {
     ...(volumes.length === 0 ? {} : { volumes }),
     ...(salvage === null ? {} : { source: salvage.member }),
+    ...(newest && { newest }),
     ...(clusterId === undefined ? {} : { clusterId }),
     ...(keys === null ? {} : { keys }),
   };
@@ -145,10 +146,11 @@ function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recover
 /** After the commit. The other nodes join as in any scale-up, so the request doesn't wait. */
 function reportStart(facts: Facts, { status }: KVRestore): Verdict {
   const { leaderView, clusterId, members } = facts;
-  const { volumes, source, keys } = status ?? {};
+  const { volumes, source, newest, keys } = status ?? {};
   const details = {
     ...(volumes === undefined ? {} : { volumes }),
     ...(source === undefined ? {} : { source }),
+    ...(newest && { newest }),
     ...(clusterId === null ? {} : { clusterId }),
     ...(keys === undefined ? {} : { keys }),
   };
@@ -156,7 +158,8 @@ function reportStart(facts: Facts, { status }: KVRestore): Verdict {
   if (leaderView === null && members.length <= 1) {
     return { phase: "Running", reason: "Starting", ...describeStart(facts), details };
   }
-  const message = `the store was recovered as cluster ${clusterId}; the old claims were kept`;
+  const done = `the store was recovered as cluster ${clusterId}; the old claims were kept`;
+  const message = newest === undefined ? done : `${done}; ${newest.reason}`;
   return { phase: "Succeeded", reason: "Recovered", message, details };
 }
 

@@ -3,7 +3,8 @@
  *
  * 1. Stopping: all nodes stop, so that their logs no longer change.
  * 2. Inspecting: one pod for each volume reports its last log entry.
- * 3. Salvaging: a pod copies the most advanced member to a new volume, as a new cluster.
+ * 3. Salvaging: a pod copies the most advanced member, or the archive if that is ahead, to a new
+ *    volume, as a new cluster.
  * 4. Committing: one write to the new volume's claim makes it the store.
  *
  * Until that write, the old volumes are only read, and deleting the KVRestore cancels everything.
@@ -103,7 +104,8 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
   if (salvage.result === null) {
     return { ...known, salvage, stage: "Salvaging", ...describeJobs(observed, request, [salvage]) };
   }
-  const message = `switching to the data of ${source.member}`;
+  const from = salvage.result.newest?.source === "Archive" ? "the archive" : source.member;
+  const message = `switching to the data of ${from}`;
   return { ...known, salvage, stage: "Committing", message, isBlocked: false };
 }
 
@@ -173,7 +175,7 @@ function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport
 
 function describeJobs(
   observed: Observed,
-  { metadata }: KVRestore,
+  { metadata, spec }: KVRestore,
   jobs: readonly RecoveryJob[],
 ): Pick<Recovery, "message" | "isBlocked"> {
   const messages = jobs.map((job) => {
@@ -182,6 +184,13 @@ function describeJobs(
     const skip =
       `To continue without its data, add ${member} to spec.salvage.skipMembers of KVRestore ` +
       metadata.name;
+    const skipArchive = `spec.salvage.skipArchive of KVRestore ${metadata.name}`;
+    if (outcome.type === "failed" && outcome.why.startsWith("ARCHIVE_REQUIRED")) {
+      const why = outcome.why.replace(/\. --skip-archive.*/s, "");
+      const loss = "To continue without the writes that only the archive has";
+      const command = `kubectl kv recover ${observed.cluster.metadata.name} --skip-archive`;
+      return `pod ${pod} failed: ${why}. To retry, delete the pod. ${loss}, run \`${command}\`, or set ${skipArchive}`;
+    }
     if (outcome.type === "failed") {
       return `pod ${pod} failed: ${outcome.why}. To retry, delete the pod. ${skip}`;
     }
@@ -189,9 +198,14 @@ function describeJobs(
       return `waiting for pod ${pod} to be created; if that fails, the KVCluster's status says why`;
     }
     const problem = outcome.type === "running" ? outcome.problem : null;
+    const mountsArchive =
+      pod === salvagePodName(member) &&
+      observed.cluster.spec.backup?.persistentVolumeClaim !== undefined &&
+      !spec.salvage.skipArchive;
+    const other = mountsArchive ? `. If it's the archive's claim, set ${skipArchive}` : "";
     return problem === null
       ? `pod ${pod} is reading the volume of ${member}`
-      : `pod ${pod} can't start: ${problem}. ${skip}`;
+      : `pod ${pod} can't start: ${problem}. ${skip}${other}`;
   });
   const isBlocked = jobs.some((job) => outcomeOf(observed, job).type === "failed");
   return { message: messages.join("; "), isBlocked };

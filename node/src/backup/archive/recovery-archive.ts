@@ -1,0 +1,29 @@
+/** Opens the archive that a salvage compares its survivors with. */
+import { Timelines } from "../../archive/index.ts";
+import { openStore } from "../stores/open-store.ts";
+import { ArchiveKeys, type KeySources } from "./archive-keys.ts";
+import { type RecoveryArchive, unreadable } from "./recovery.ts";
+import { withRetries } from "./retrying-store.ts";
+
+const OUTAGE_MS_MAX = 120_000;
+
+/**
+ * @param url empty: none is configured
+ * @param signal ends the downloads that nobody waits for
+ * @throws ArchiveError ARCHIVE_REQUIRED
+ */
+export async function openRecoveryArchive(
+  url: string,
+  keys: KeySources,
+  signal: AbortSignal,
+): Promise<RecoveryArchive> {
+  if (url === "") return "unknown";
+  try {
+    const policy = { outageMsMax: OUTAGE_MS_MAX, signal, onOutage: () => undefined };
+    const store = withRetries(openStore(url), policy);
+    const history = await new Timelines(store).readAll();
+    return { store, cipher: new ArchiveKeys(store, keys), history };
+  } catch (error) {
+    throw unreadable(error);
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * Gives a recovery the newest data of one shard: the survivor's, the survivor's with the archived
+ * entries after it, or a full backup with its log. Only one of them is on the disk at a time.
+ */
+import { rmSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  type Archive,
+  ArchiveError,
+  type Catalog,
+  chainsOf,
+  decide,
+  type History,
+  readLog,
+} from "../../archive/index.ts";
+import { type Engine, NO_ORIGIN, StateMachine } from "../../mvcc/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
+import {
+  ArchivedState,
+  recreateEngine,
+  type Salvaged,
+  type SalvagedState,
+  type SalvageSource,
+  type StoppedMember,
+  StorageError,
+} from "../../storage/index.ts";
+
+/** `unknown`: nobody has said whether the cluster has an archive. */
+export type RecoveryArchive = (Archive & { readonly history: History }) | "skipped" | "unknown";
+
+/** Errors that a retry doesn't overcome. Any other one stops the recovery. */
+const DAMAGE = ["ARCHIVE_DAMAGED", "ARCHIVE_GAP", "ARCHIVE_FORKED", "ARCHIVE_DIVERGED"];
+const SKIP = "--skip-archive continues without it, and loses the writes that only it has";
+const NOTHING = { appliedTerm: 0, appliedIndex: 0, revision: 0 } as const;
+/** The result must fit into the 4 KB of a pod's termination message. */
+const DAMAGE_CHARACTERS_MAX = 500;
+
+type LogEnd = Readonly<Record<keyof typeof NOTHING, number>>;
+type Use<T> = (engine: Engine, found: Salvaged) => Promise<T>;
+
+function isAfter(one: LogEnd, other: LogEnd): boolean {
+  return (one.appliedTerm - other.appliedTerm || one.appliedIndex - other.appliedIndex) > 0;
+}
+
+function summaryOf(engine: Engine): StateSummary {
+  return StateMachine.open(engine).summary;
+}
+
+function describeEnd({ appliedIndex, revision }: LogEnd): string {
+  return `revision ${revision}, entry ${appliedIndex}`;
+}
+
+/** Adds what to do to an error of the archive. */
+export function unreadable(error: unknown): unknown {
+  if (!(error instanceof ArchiveError) || error.code === "ARCHIVE_REQUIRED") return error;
+  const cause = `${error.code}: ${error.message}`;
+  const message = `the archive may have newer writes, but can't be read (${cause})`;
+  return new ArchiveError("ARCHIVE_REQUIRED", `${message}. ${SKIP}`, { cause: error });
+}
+
+/** One shard, or an unsharded store. */
+export class NewestData implements SalvageSource {
+  readonly #clusterId: string;
+  readonly #member: StoppedMember | null;
+  readonly #archive: RecoveryArchive;
+  /** What the member has by itself. */
+  #own: { readonly found: SalvagedState; readonly end: LogEnd } | null = null;
+  #timeline: string | null = null;
+  #damage = "";
+  /** False once the archived entries have led to a wrong state hash. */
+  #mayExtend = true;
+
+  /** @param survivor the member, or the shard's cluster ID if it has none */
+  constructor(survivor: StoppedMember | string, archive: RecoveryArchive) {
+    this.#clusterId = typeof survivor === "string" ? survivor : survivor.identity.clusterId;
+    this.#member = typeof survivor === "string" ? null : survivor;
+    this.#archive = archive;
+  }
+
+  /** @throws ArchiveError ARCHIVE_REQUIRED, and as `StoppedMember.salvage` */
+  async salvage<T>(target: string, use: Use<T>): Promise<T> {
+    const finish = async (engine: Engine) => ({
+      result: await use(engine, this.#describe(summaryOf(engine))),
+    });
+    try {
+      let reached: LogEnd = NOTHING;
+      const outcome =
+        (await this.#fromMember(target, (engine) => {
+          reached = summaryOf(engine);
+          return this.#decide(reached)?.type === "branch" ? null : finish(engine);
+        })) ??
+        (await this.#fromFullBackup(target, reached, finish)) ??
+        (await this.#fromMember(target, finish));
+      if (outcome !== null) return outcome.result;
+    } catch (error) {
+      throw unreadable(error);
+    }
+    const why = this.#damage || "it has no complete full backup";
+    const message = `cluster ${this.#clusterId} has no survivor, and the archive can't restore it`;
+    throw new StorageError("NO_DATA", `${message}: ${why}`);
+  }
+
+  #decide({ appliedTerm: lastTerm, appliedIndex: lastIndex, revision }: LogEnd) {
+    if (typeof this.#archive === "string") return null;
+    const shard = { clusterId: this.#clusterId, timeline: this.#timeline };
+    const position = { ...shard, lastTerm, lastIndex, revision, nowMs: Date.now() };
+    return decide(this.#archive.history, { type: "recovery", ...position });
+  }
+
+  get #catalog(): Catalog | null {
+    return this.#decide(NOTHING)?.catalog ?? null;
+  }
+
+  /** @returns null without a member */
+  async #fromMember<T>(
+    target: string,
+    use: (engine: Engine) => Promise<T> | null,
+  ): Promise<T | null> {
+    if (this.#member === null) return null;
+    rmSync(target, { recursive: true, force: true });
+    const mayExtend = this.#mayExtend;
+    const result = await this.#member.salvage(target, async (engine, found) => {
+      const end = summaryOf(engine);
+      // A restored state names the earlier cluster's timeline until it has begun its own.
+      const { archive } = end.settings;
+      this.#timeline = archive?.clusterId === this.#clusterId ? archive.timeline.id : null;
+      this.#own = { found, end };
+      this.#requireArchive(found.name);
+      if (mayExtend) await this.#extend(engine);
+      return mayExtend === this.#mayExtend ? await use(engine) : null;
+    });
+    return mayExtend === this.#mayExtend ? result : await this.#fromMember(target, use);
+  }
+
+  #requireArchive(name: string): void {
+    if (this.#timeline === null || this.#archive === "skipped" || this.#catalog !== null) return;
+    const problem =
+      this.#archive === "unknown"
+        ? "has an archive, which may have newer writes: name it with --archive URL"
+        : "has an archive, but the given one has nothing of that cluster: check its URL";
+    throw new ArchiveError("ARCHIVE_REQUIRED", `the cluster of ${name} ${problem}. ${SKIP}`);
+  }
+
+  /** Applies the later entries, if the archive has the state's last entry (Raft §5.3). */
+  async #extend(engine: Engine): Promise<void> {
+    const machine = StateMachine.open(engine);
+    const { appliedIndex: index, appliedTerm: term } = machine.summary;
+    const catalog = this.#catalog;
+    const range = catalog?.ranges.find(({ first, last }) => first <= index && index < last);
+    if (typeof this.#archive === "string" || !catalog || !range) return;
+    try {
+      const wanted = { after: index - 1, last: range.last };
+      for await (const { entries, hash, path } of readLog(this.#archive, catalog, wanted)) {
+        if (entries.some((one) => one.index === index && one.term !== term)) return;
+        const later = entries.filter((one) => one.index > index);
+        const { divergence } = machine.apply(later, NO_ORIGIN);
+        if (divergence !== null || (hash !== null && hash !== machine.summary.hash >>> 0)) {
+          this.#mayExtend = false;
+          throw new ArchiveError("ARCHIVE_DIVERGED", `${path} has another state hash`);
+        }
+        // Native buffers are freed only between turns of the event loop.
+        for (await nextTurn(); machine.isCompactionPending; await nextTurn())
+          machine.removeCompacted();
+      }
+    } catch (error) {
+      this.#noteDamage(error);
+    }
+  }
+
+  /** Tries the newest chain first. @returns null unless one gets beyond `reached` */
+  async #fromFullBackup<T>(
+    target: string,
+    reached: LogEnd,
+    use: (engine: Engine) => Promise<T>,
+  ): Promise<T | null> {
+    const [archive, catalog] = [this.#archive, this.#catalog];
+    if (typeof archive === "string" || catalog === null) return null;
+    for (const { fulls } of chainsOf(catalog).toReversed()) {
+      const state = new ArchivedState({
+        archive,
+        createEngine: () => recreateEngine(target),
+        onDamage: (error) => this.#noteDamage(error),
+      });
+      try {
+        // After a damaged segment, the state has the entries before it.
+        await state
+          .advance({ ...catalog, fulls }, { type: "latest" })
+          .catch((error: unknown) => this.#noteDamage(error));
+        if (!state.isBuilt) continue;
+        const { engine, machine } = state.built;
+        return isAfter(machine.summary, reached) ? await use(engine) : null;
+      } finally {
+        await state.close();
+      }
+    }
+    return null;
+  }
+
+  #noteDamage(error: unknown): void {
+    if (!(error instanceof ArchiveError && DAMAGE.includes(error.code))) throw error;
+    this.#damage = `${error.code}: ${error.message}`.slice(0, DAMAGE_CHARACTERS_MAX);
+  }
+
+  #describe(reached: LogEnd): Salvaged {
+    const { found, end = NOTHING } = this.#own ?? {};
+    const source = isAfter(reached, end) ? "archive" : "member";
+    const { catalog = null, firstRevision = 0 } = this.#decide(reached) ?? {};
+    const tail = catalog?.ranges.at(-1);
+    const last = tail && {
+      appliedTerm: tail.term,
+      appliedIndex: tail.last,
+      revision: tail.revision,
+    };
+    const isCut = last !== undefined && isAfter(last, reached);
+    const cause = this.#damage || "objects are missing or damaged";
+    const loss = isCut
+      ? `. The archive goes on to ${describeEnd(last)}, but that can't be restored: ${cause}`
+      : "";
+    const reason = `${this.#explain(reached, isCut)}${loss}`;
+    // A standby may have read the demotion while the archive was intact.
+    const isReadOnly = isCut && (tail?.demotedAt ?? 0) > 0;
+    return { ...found, source, reason, firstRevision, isReadOnly };
+  }
+
+  #explain(reached: LogEnd, isCut: boolean): string {
+    if (this.#own === null)
+      return `no member has data, and the archive has ${describeEnd(reached)}`;
+    const { found, end } = this.#own;
+    const member = `${found.name} (${describeEnd(end)})`;
+    if (isAfter(reached, end)) return `the archive (${describeEnd(reached)}) is ahead of ${member}`;
+    if (this.#archive === "skipped") return `${member} wasn't compared with an archive`;
+    if (this.#archive === "unknown") return `${member} knows of no archive`;
+    if (this.#catalog === null) return `the archive has nothing of the cluster of ${member}`;
+    return isCut
+      ? `${member} has the newest data that can be restored`
+      : `${member} has every write that the archive has`;
+  }
+}

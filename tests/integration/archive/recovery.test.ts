@@ -1,0 +1,105 @@
+/** A salvage compares its survivor with the archive, and uses the newest data of the two. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { cpSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { programOf } from "../../program.test-kit.ts";
+import {
+  contentsOf,
+  flipBit,
+  type Site,
+  scenario,
+  type TestArchive,
+  wipe,
+} from "./archive.test-kit.ts";
+
+async function runTool(...words: readonly string[]) {
+  const tool = programOf("node/src/bin/snapshot-tool.ts");
+  const { stdout } = await promisify(execFile)(process.execPath, [tool, ...words], { env: {} });
+  return JSON.parse(stdout);
+}
+
+/** A copy of the node's directory is what a member has that stops receiving entries now. */
+async function copyMember(archive: TestArchive, site: Site, name: string): Promise<string> {
+  await site.node.terminate();
+  const copy = join(archive.directory, name);
+  cpSync(site.node.dataDir, copy, { recursive: true });
+  return copy;
+}
+
+/** The member has `old`, and the archive also has `first` and `second`. */
+async function leaveBehind(archive: TestArchive) {
+  const site = await archive.start();
+  await site.save("old");
+  const member = await copyMember(archive, site, "behind");
+  await site.restart();
+  await site.save("first");
+  const last = await site.save("second");
+  const file = join(archive.directory, "salvaged.kvsnap");
+  const flags = ["--archive", archive.url, "--key-ring", site.node.keyRing];
+  const salvage = (...others: readonly string[]) =>
+    runTool("salvage", member, file, ...(others.length > 0 ? others : flags));
+  return { site, member, file, last, salvage };
+}
+
+scenario("a salvage takes what the archive has beyond the member", async (archive) => {
+  const { site, member, file, last, salvage } = await leaveBehind(archive);
+  await site.node.terminate();
+  await assert.rejects(runTool("salvage", member, file), /ARCHIVE_REQUIRED.*--archive URL/);
+  await assert.rejects(salvage("--archive", archive.url), /ARCHIVE_KEY_MISSING.*--skip-archive/);
+  renameSync(archive.root, `${archive.root}-unmounted`);
+  await assert.rejects(salvage(), /ARCHIVE_REQUIRED.*--skip-archive/);
+  assert.partialDeepStrictEqual(await salvage("--skip-archive"), { source: "member", keys: 1 });
+  renameSync(`${archive.root}-unmounted`, archive.root);
+
+  // The member takes the place of a damaged full backup.
+  const segment = archive.segmentOf(last);
+  flipBit(archive.files("*/parts/*/*")[0]);
+  assert.partialDeepStrictEqual(await salvage(), { source: "archive", keys: 3 });
+  flipBit(segment);
+  const partial = await salvage();
+  assert.partialDeepStrictEqual(partial, { source: "archive", keys: 2 });
+  assert.match(partial.reason, /goes on to revision \d+.*can't be restored: ARCHIVE_DAMAGED/);
+  flipBit(segment);
+
+  await wipe(site.node);
+  const restored = await runTool("restore", "--salvage", member, "--config", site.node.configFile);
+  assert.match(restored.salvaged.reason, /^the archive .* is ahead of /);
+  await site.restart();
+  assert.deepEqual(await contentsOf(site.client), { old: "", first: "", second: "" });
+  assert.ok((await site.save("new")) > last);
+});
+
+scenario("a salvage crosses a gap with a full backup, and keeps a demotion", async (archive) => {
+  const { site, file, salvage } = await leaveBehind(archive);
+  const bridge = archive.files("*/log/*/*");
+  await site.fullBackup();
+  await site.save("third");
+  await site.client.admin.demoteCluster();
+  await site.node.terminate();
+  for (const path of bridge) rmSync(path);
+  const [part] = archive.files("*/parts/*/*").slice(-1);
+  flipBit(part);
+  const damaged = await salvage();
+  assert.partialDeepStrictEqual(damaged, { source: "member", keys: 1, isReadOnly: true });
+  assert.match(damaged.reason, /newest data that can be restored/);
+  flipBit(part);
+  assert.partialDeepStrictEqual(await salvage(), { source: "archive", keys: 4 });
+  await wipe(site.node);
+  await runTool("restore", file, "--config", site.node.configFile);
+  await site.restart();
+  await assert.rejects(site.client.put("new", ""), { code: "DEMOTED" });
+});
+
+scenario("a salvage keeps the writes that only the member has", async (archive) => {
+  const site = await archive.start();
+  await site.restart({ backup: { url: "" } });
+  await site.client.put("unarchived", "");
+  const member = await copyMember(archive, site, "ahead");
+  await wipe(site.node);
+  const flags = ["--config", site.node.configFile, "--archive", archive.url];
+  const { keys, salvaged } = await runTool("restore", "--salvage", member, ...flags);
+  assert.deepEqual([keys, salvaged.source], [1, "member"]);
+  assert.match(salvaged.reason, /has every write that the archive has/);
+});
