@@ -66,7 +66,8 @@ spec:
                         ending with a letter or digit"
                 salvage:
                   type: object
-                  description: Rebuilds the store from the most advanced member that still has its volume.
+                  description: Rebuilds the store from the most advanced member that still has its volume, or from the
+                    archive if that is ahead.
                   properties:
                     clusterId:
                       type: string
@@ -86,6 +87,11 @@ spec:
                         description: Name of a member.
                         minLength: 1
                         maxLength: 63
+                    skipArchive:
+                      type: boolean
+                      description: Don't read the archive of `spec.backup`. Writes that only it has are lost. Can be
+                        changed while the recovery runs.
+                      default: false
                   required:
                     - clusterId
               required:
@@ -205,8 +211,25 @@ spec:
                       - state
                 source:
                   type: string
-                  description: Member whose data the new cluster starts with.
+                  description: The most advanced member.
                   maxLength: 253
+                newest:
+                  type: object
+                  description: Where the new cluster's data came from.
+                  properties:
+                    source:
+                      description: "`Member` is the one in `status.source`."
+                      type: string
+                      enum:
+                        - Member
+                        - Archive
+                    reason:
+                      type: string
+                      description: How the two compare.
+                      maxLength: 1000
+                  required:
+                    - source
+                    - reason
                 clusterId:
                   type: string
                   description: ID of the new cluster.

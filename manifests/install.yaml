@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart aed3b83812dfce90472861dbb683fe06
+# chart 424f02f04071f905be0dc88708e7cea4
 ---
 apiVersion: v1
 kind: Namespace
@@ -110,7 +110,7 @@ spec:
                       message: "must be the name of an object: lower-case letters, digits, '-' and '.', beginning and ending with a letter or digit"
                 salvage:
                   type: object
-                  description: Rebuilds the store from the most advanced member that still has its volume.
+                  description: Rebuilds the store from the most advanced member that still has its volume, or from the archive if that is ahead.
                   properties:
                     clusterId:
                       type: string
@@ -128,6 +128,10 @@ spec:
                         description: Name of a member.
                         minLength: 1
                         maxLength: 63
+                    skipArchive:
+                      type: boolean
+                      description: Don't read the archive of `spec.backup`. Writes that only it has are lost. Can be changed while the recovery runs.
+                      default: false
                   required:
                     - clusterId
               required:
@@ -247,8 +251,25 @@ spec:
                       - state
                 source:
                   type: string
-                  description: Member whose data the new cluster starts with.
+                  description: The most advanced member.
                   maxLength: 253
+                newest:
+                  type: object
+                  description: Where the new cluster's data came from.
+                  properties:
+                    source:
+                      description: "`Member` is the one in `status.source`."
+                      type: string
+                      enum:
+                        - Member
+                        - Archive
+                    reason:
+                      type: string
+                      description: How the two compare.
+                      maxLength: 1000
+                  required:
+                    - source
+                    - reason
                 clusterId:
                   type: string
                   description: ID of the new cluster.
@@ -643,7 +664,7 @@ spec:
                                 - path
                             timeline:
                               type: string
-                              description: Cluster ID of the store to restore. Needed if the history has branched.
+                              description: The timeline to restore or follow. Needed if several could be meant.
                               minLength: 1
                               maxLength: 64
                             toTime:
@@ -2548,9 +2569,39 @@ spec:
                   properties:
                     timeline:
                       type: string
-                      description: Identifies this store in the archive.
+                      description: Identifies this store's history in the archive.
                       minLength: 0
                       maxLength: 256
+                    parent:
+                      type: object
+                      description: Unset if the store began blank.
+                      properties:
+                        timeline:
+                          type: string
+                          description: The timeline that its data came from.
+                          minLength: 0
+                          maxLength: 256
+                        origin:
+                          type: string
+                          description: "How it began: restore, promotion, snapshot, recovery or branch."
+                          minLength: 0
+                          maxLength: 256
+                        revision:
+                          type: integer
+                          description: The last revision that the two have in common.
+                          minimum: 0
+                          maximum: 9007199254740991
+                          format: int64
+                        time:
+                          type: string
+                          description: When it began.
+                          format: date-time
+                          maxLength: 64
+                      required:
+                        - timeline
+                        - origin
+                        - revision
+                        - time
                     periods:
                       type: array
                       description: The last periods that can be restored, oldest first. The end of the current one is updated every five minutes.
@@ -2666,6 +2717,11 @@ spec:
                       minimum: 0
                       maximum: 9007199254740991
                       format: int64
+                    readOnlyReason:
+                      type: string
+                      description: Why the restored store began read-only. Removed once it accepts writes.
+                      minLength: 0
+                      maxLength: 256
                     fenceError:
                       type: string
                       description: Why a promotion couldn't ask the old primary to stop.

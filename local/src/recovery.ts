@@ -78,11 +78,9 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   }
   const names = survivors.map(({ name }) => name).join(", ");
   const url = archiveUrlToRead(parts);
-  print(
-    url === null
-      ? `Recovering from ${names}. Writes that reached only other nodes are lost.`
-      : `Recovering from ${names}, or from the archive ${url} where it's ahead. Writes that neither has are lost.`,
-  );
+  const loss = "Writes that reached only other nodes are lost";
+  if (url === null) print(`Recovering from ${names}. ${loss}.`);
+  else print(`Recovering from ${names} and ${url}. ${loss}, unless they were archived.`);
   if (directory.shardNumbers().length > 0) return await recoverShards(parts, survivors);
   const first = describeNode(settings, 1);
   const unfinished = join(directory.path, UNFINISHED);

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart aed3b83812dfce90472861dbb683fe06
+# chart 424f02f04071f905be0dc88708e7cea4
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -377,7 +377,7 @@ spec:
                                 - path
                             timeline:
                               type: string
-                              description: Cluster ID of the store to restore. Needed if the history has branched.
+                              description: The timeline to restore or follow. Needed if several could be meant.
                               minLength: 1
                               maxLength: 64
                             toTime:
@@ -2282,9 +2282,39 @@ spec:
                   properties:
                     timeline:
                       type: string
-                      description: Identifies this store in the archive.
+                      description: Identifies this store's history in the archive.
                       minLength: 0
                       maxLength: 256
+                    parent:
+                      type: object
+                      description: Unset if the store began blank.
+                      properties:
+                        timeline:
+                          type: string
+                          description: The timeline that its data came from.
+                          minLength: 0
+                          maxLength: 256
+                        origin:
+                          type: string
+                          description: "How it began: restore, promotion, snapshot, recovery or branch."
+                          minLength: 0
+                          maxLength: 256
+                        revision:
+                          type: integer
+                          description: The last revision that the two have in common.
+                          minimum: 0
+                          maximum: 9007199254740991
+                          format: int64
+                        time:
+                          type: string
+                          description: When it began.
+                          format: date-time
+                          maxLength: 64
+                      required:
+                        - timeline
+                        - origin
+                        - revision
+                        - time
                     periods:
                       type: array
                       description: The last periods that can be restored, oldest first. The end of the current one is updated every five minutes.
@@ -2400,6 +2430,11 @@ spec:
                       minimum: 0
                       maximum: 9007199254740991
                       format: int64
+                    readOnlyReason:
+                      type: string
+                      description: Why the restored store began read-only. Removed once it accepts writes.
+                      minLength: 0
+                      maxLength: 256
                     fenceError:
                       type: string
                       description: Why a promotion couldn't ask the old primary to stop.

@@ -66,3 +66,10 @@ test("an earlier promotion isn't reported as a success once the store is demoted
   const kubectl = standby({ clusterId: "a", conditions, restore: { lostSecondsMax: 0 } });
   assert.match((await kubectl.plugin(["promote", "store"])).err, /is now demoted/);
 });
+
+test("a planned promotion that can't fence the primary can still be forced", async () => {
+  const conditions = [{ type: "Progressing", status: "False", message: "FENCE_FAILED: denied" }];
+  const kubectl = standby({ conditions, blocked: ["RestoreBlocked"] });
+  await kubectl.plugin(["promote", "store", "--force", "--yes", "--wait=1s"]);
+  assert.match(kubectl.calls().join(), /"promote":"Forced"/);
+});

@@ -3,6 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Command } from "commander";
 import { demote } from "../backup/cluster.ts";
 import { undoDemotion } from "../backup/promote.ts";
+import { UsageError } from "../exit-codes.ts";
 import { actionOf, type Session } from "../session.ts";
 import { parseDuration } from "../settings.ts";
 import { findCluster, type PluginParts } from "./connect.ts";
@@ -10,6 +11,8 @@ import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 
 const RESOURCE = "kvclusters.kvcluster.io";
 const POLL_MS = 2_000;
+/** Errors that only a planned promotion has. */
+const PLANNED_ONLY = /FENCE_FAILED|force the promotion/;
 
 interface PromoteFlags {
   readonly force?: boolean;
@@ -51,7 +54,9 @@ function decodeStandby(document: unknown): Standby {
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
     // The reason names only the most severe problem, and the message lists all.
-    isDemoted: degraded.reason === "Demoted" || /\bdemoted\b/.test(degraded.message ?? ""),
+    isDemoted:
+      ["Demoted", "Replaced"].includes(degraded.reason) ||
+      /\bdemoted\b/.test(degraded.message ?? ""),
     progress: ready.message,
     obstacle: blocked.includes("RestoreBlocked") ? progressing.message : undefined,
     stall: stalled.status === "True" ? stalled.message : undefined,
@@ -94,7 +99,8 @@ async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Prom
     );
   }
   if (standby.clusterId !== undefined) return;
-  if (standby.obstacle !== undefined) {
+  const isOverridden = flags.force === true && PLANNED_ONLY.test(standby.obstacle ?? "");
+  if (standby.obstacle !== undefined && !isOverridden) {
     throw new Error(`${name} can't be promoted, and nothing was changed: ${standby.obstacle}`);
   }
   if (flags.force === true && flags.yes !== true) {
@@ -112,7 +118,8 @@ function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
   return awaitStatus(promotion, async (standby) => {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
-    if (obstacle !== undefined) {
+    // The status has the former pod's error until that pod is replaced.
+    if (obstacle !== undefined && !(standby.mode === "Forced" && PLANNED_ONLY.test(obstacle))) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);
     }
@@ -165,8 +172,9 @@ async function promote(
 async function demoteOrUndo(
   session: Session,
   words: readonly string[],
-  flags: { readonly undo?: boolean; readonly yes?: boolean },
+  flags: { readonly undo?: boolean; readonly force?: boolean; readonly yes?: boolean },
 ): Promise<void> {
+  if (flags.force === true && flags.undo !== true) throw new UsageError("--force needs --undo");
   await (flags.undo === true ? undoDemotion(session, flags) : demote(session, words, flags));
 }
 
@@ -176,6 +184,7 @@ export function addSwitchCommands(program: Command, { streams }: PluginParts): v
     .description("make the store read-only, so that a standby can take over without loss")
     .summary("make the store read-only")
     .option("--undo", "accept writes again")
+    .option("--force", "with --undo: don't check the archive; a standby may then take over, too")
     .option("--yes", "don't ask for confirmation")
     .action(actionOf(streams, demoteOrUndo));
   program

@@ -142,7 +142,10 @@ test("the recovery of a shard ends once it serves, or names the shard that it ne
 test("the recovery of a healthy shard names the broken one", () => {
   const healthy = [{ isVoter: true, state: "intact" } as MemberReport];
   const broken = [{ shard: 2, name: "store-s2", availability: "QuorumLost" } as Shard];
-  assert.throws(() => describeRecovery(healthy, [], broken), /kubectl kv recover store-s2 /);
+  assert.throws(
+    () => describeRecovery(healthy, [], { otherShards: broken }),
+    /kubectl kv recover store-s2 /,
+  );
 });
 
 test("a support bundle has all shards, without the copies of their specs", async () => {

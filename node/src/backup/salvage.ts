@@ -9,11 +9,10 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { syncDirectory } from "../crypto/index.ts";
 import { firstShardState, isSharded, newestMap, type ShardState } from "../kv/index.ts";
-import { StateMachine } from "../mvcc/index.ts";
 import type { SnapshotSource } from "../replica/index.ts";
 import { encodeBackup, encodeShardedBackup } from "../service/index.ts";
 import { nextChunk } from "../shards/index.ts";
-import type { Salvaged, StoppedMember } from "../storage/index.ts";
+import { exportState, type Salvaged, type StoppedMember, summaryOf } from "../storage/index.ts";
 import { NewestData, type RecoveryArchive } from "./archive/recovery.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -94,14 +93,8 @@ function exportAll<T>(
     const identity =
       typeof next === "string" ? { clusterId: next, name: "archive" } : next.identity;
     return new NewestData(next, archive).salvage(`${scratch}/${opened.length}`, (engine, found) => {
-      const state = StateMachine.open(engine);
-      const backup = state.exportBackup();
-      const source: SnapshotSource = {
-        ...{ metadata: backup.metadata, revision: backup.revision },
-        next: (done) => done(backup.next()),
-        close: () => backup.close(),
-      };
-      const { sharding, demotedAt } = state.summary.settings;
+      const { sharding, demotedAt } = summaryOf(engine).settings;
+      const source = exportState(engine);
       const isDemoted = demotedAt !== undefined;
       return open([...opened, { identity, source, found, sharding, isDemoted }]);
     });

@@ -27,4 +27,5 @@ export { forkEngine, recreateEngine, removeEngine, reopenEngine } from "./engine
 export { ROCKS_DEFAULTS } from "./engine/rocksdb.ts";
 export { type OpenedStorage, openStorage } from "./open-storage.ts";
 export { STORAGE_DEFAULTS, type StorageOptions } from "./options.ts";
+export { type Engine, exportState, extendState, summaryOf } from "./salvaged-state.ts";
 export type { StorageTiming } from "./writer/client.ts";

@@ -60,11 +60,11 @@ test("a shard without a survivor comes from the archive, and the demotion stays"
 
   rmSync(join(data, "shard-1/node-1/data"), { recursive: true });
   renameSync(bucket, `${bucket}-unmounted`);
+  await writeFile(bucket, "");
   const stopped = run({ ...env, RECOVER: "1" });
   await stopped.ended();
   assert.match(stopped.output, /ARCHIVE_REQUIRED.*SKIP_ARCHIVE=1/);
-  // The nodes that checked for a quorum may have created it again.
-  rmSync(bucket, { recursive: true, force: true });
+  rmSync(bucket);
   renameSync(`${bucket}-unmounted`, bucket);
   const recovered = run({ ...env, RECOVER: "1" });
   await recovered.shows(/Using the archive for shard 1: no member has data/);

@@ -198,7 +198,7 @@ async function switchOver(primary: ShardedStore, shards: number, promote: string
   assert.ok(lostSecondsMax * 1000 < Date.now() - startedAtMs);
   await promoted.ask("/fill/1");
   await reports(standby, "Restorable", /^True/);
-  await reports(primary.parent, "Degraded", /^True Demoted/);
+  await reports(primary.parent, "Degraded", /^True Replaced/);
   await stage().emptyNamespace(standby.namespace);
   await primary.roll("demoted");
 }

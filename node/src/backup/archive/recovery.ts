@@ -3,7 +3,6 @@
  * entries after it, or a full backup with its log. Only one of them is on the disk at a time.
  */
 import { rmSync } from "node:fs";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   type Archive,
   ArchiveError,
@@ -11,18 +10,18 @@ import {
   chainsOf,
   decide,
   type History,
-  readLog,
 } from "../../archive/index.ts";
-import { type Engine, NO_ORIGIN, StateMachine } from "../../mvcc/index.ts";
-import type { StateSummary } from "../../replica/index.ts";
 import {
   ArchivedState,
+  type Engine,
+  extendState,
   recreateEngine,
   type Salvaged,
   type SalvagedState,
   type SalvageSource,
   type StoppedMember,
   StorageError,
+  summaryOf,
 } from "../../storage/index.ts";
 
 /** `unknown`: nobody has said whether the cluster has an archive. */
@@ -40,10 +39,6 @@ type Use<T> = (engine: Engine, found: Salvaged) => Promise<T>;
 
 function isAfter(one: LogEnd, other: LogEnd): boolean {
   return (one.appliedTerm - other.appliedTerm || one.appliedIndex - other.appliedIndex) > 0;
-}
-
-function summaryOf(engine: Engine): StateSummary {
-  return StateMachine.open(engine).summary;
 }
 
 function describeEnd({ appliedIndex, revision }: LogEnd): string {
@@ -95,7 +90,7 @@ export class NewestData implements SalvageSource {
     } catch (error) {
       throw unreadable(error);
     }
-    const why = this.#damage || "it has no complete full backup";
+    const why = this.#damage || "it has no complete full backup of that cluster";
     const message = `cluster ${this.#clusterId} has no survivor, and the archive can't restore it`;
     throw new StorageError("NO_DATA", `${message}: ${why}`);
   }
@@ -107,8 +102,10 @@ export class NewestData implements SalvageSource {
     return decide(this.#archive.history, { type: "recovery", ...position });
   }
 
+  /** Shard 0 names the directories of the others, also if they have no objects. */
   get #catalog(): Catalog | null {
-    return this.#decide(NOTHING)?.catalog ?? null;
+    const catalog = this.#decide(NOTHING)?.catalog;
+    return catalog && catalog.logDirectories.length + catalog.manifests.length > 0 ? catalog : null;
   }
 
   /** @returns null without a member */
@@ -141,30 +138,13 @@ export class NewestData implements SalvageSource {
     throw new ArchiveError("ARCHIVE_REQUIRED", `the cluster of ${name} ${problem}. ${SKIP}`);
   }
 
-  /** Applies the later entries, if the archive has the state's last entry (Raft §5.3). */
   async #extend(engine: Engine): Promise<void> {
-    const machine = StateMachine.open(engine);
-    const { appliedIndex: index, appliedTerm: term } = machine.summary;
-    const catalog = this.#catalog;
-    const range = catalog?.ranges.find(({ first, last }) => first <= index && index < last);
-    if (typeof this.#archive === "string" || !catalog || !range) return;
-    try {
-      const wanted = { after: index - 1, last: range.last };
-      for await (const { entries, hash, path } of readLog(this.#archive, catalog, wanted)) {
-        if (entries.some((one) => one.index === index && one.term !== term)) return;
-        const later = entries.filter((one) => one.index > index);
-        const { divergence } = machine.apply(later, NO_ORIGIN);
-        if (divergence !== null || (hash !== null && hash !== machine.summary.hash >>> 0)) {
-          this.#mayExtend = false;
-          throw new ArchiveError("ARCHIVE_DIVERGED", `${path} has another state hash`);
-        }
-        // Native buffers are freed only between turns of the event loop.
-        for (await nextTurn(); machine.isCompactionPending; await nextTurn())
-          machine.removeCompacted();
-      }
-    } catch (error) {
+    const [archive, catalog] = [this.#archive, this.#catalog];
+    if (typeof archive === "string" || catalog === null) return;
+    await extendState(engine, archive, catalog).catch((error: unknown) => {
       this.#noteDamage(error);
-    }
+      this.#mayExtend = !this.#damage.startsWith("ARCHIVE_DIVERGED");
+    });
   }
 
   /** Tries the newest chain first. @returns null unless one gets beyond `reached` */

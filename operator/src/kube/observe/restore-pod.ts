@@ -157,7 +157,9 @@ function plannedFrom(plan: string): PlanOutcome {
     ...(lostMs === null ? {} : { lostSecondsMax: Math.ceil(lostMs / 1000) }),
     ...(fenceError ? { fenceError: fenceError.slice(0, backupLimits.characters) } : {}),
   };
-  return { type: "planned", result: { plan, timeline, shards, ...promotion } };
+  const reason = textOf(at(parsed, "readOnlyReason"))?.slice(0, backupLimits.characters);
+  const readOnly = reason === undefined ? {} : { readOnlyReason: reason };
+  return { type: "planned", result: { plan, timeline, shards, ...promotion, ...readOnly } };
 }
 
 function recoveredFrom(message: string): RecoveryOutcome {

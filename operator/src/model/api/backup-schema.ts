@@ -167,7 +167,7 @@ export const archiveRestoreSchema = Type.Object(
   {
     ...location,
     timeline: Type.Optional(
-      text("Cluster ID of the store to restore. Needed if the history has branched.", { max: 64 }),
+      text("The timeline to restore or follow. Needed if several could be meant.", { max: 64 }),
     ),
     toTime: Type.Optional(
       matching(
@@ -245,7 +245,18 @@ function string(description: string): TString {
 
 export const backupStatusSchema = Type.Object(
   {
-    timeline: string("Identifies this store in the archive."),
+    timeline: string("Identifies this store's history in the archive."),
+    parent: Type.Optional(
+      Type.Object(
+        {
+          timeline: string("The timeline that its data came from."),
+          origin: string("How it began: restore, promotion, snapshot, recovery or branch."),
+          revision: count("The last revision that the two have in common."),
+          time: time("When it began."),
+        },
+        { description: "Unset if the store began blank." },
+      ),
+    ),
     periods: list(
       Type.Object({
         from: time("Earliest time."),
@@ -290,6 +301,9 @@ export const restoreStatusSchema = Type.Object(
     shards: Type.Optional(count("Number of shards in the archive.")),
     lostSecondsMax: Type.Optional(
       count("A promotion lost the writes of at most this period before it. 0: none."),
+    ),
+    readOnlyReason: Type.Optional(
+      string("Why the restored store began read-only. Removed once it accepts writes."),
     ),
     fenceError: Type.Optional(string("Why a promotion couldn't ask the old primary to stop.")),
   },

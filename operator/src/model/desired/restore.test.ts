@@ -97,7 +97,13 @@ test("the backup is a file on a volume, or a URL with a Secret that is only moun
   ]);
 });
 
-const job = { pod: "store-2-job", claim: { name: "data-store-2" }, subject: "s", generation: 2 };
+const job = {
+  pod: "store-2-job",
+  claim: { name: "data-store-2" },
+  subject: "s",
+  generation: 2,
+  skipArchive: false,
+};
 
 test("a recovery mounts the old volume read-only, and inspects it without any Secret", () => {
   const source = { name: "backup", persistentVolumeClaim: { claimName: "data-store-2" } };
@@ -109,6 +115,15 @@ test("a recovery mounts the old volume read-only, and inspects it without any Se
     const tool = named(valueAt(pod, "spec", "containers"), "restore");
     assert.equal(named(tool["volumeMounts"], "backup")["readOnly"], true);
   }
+});
+
+test("a salvage can reach the archive, and has no access to one that it skips", () => {
+  const archived = inputsWith({ backup: { persistentVolumeClaim: { claimName: "a", path: "p" } } });
+  const reading = JSON.stringify(buildSalvagePod(archived, job));
+  assert.match(reading, /archive-of.*"--archive","file:.*"claimName":"a"/);
+  const skipping = JSON.stringify(buildSalvagePod(archived, { ...job, skipArchive: true }));
+  assert.match(skipping, /"--skip-archive"/);
+  assert.doesNotMatch(skipping, /"claimName":"a"/);
 });
 
 test("the key service runs beside a restore and a salvage, and other containers don't", () => {

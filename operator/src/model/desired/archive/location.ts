@@ -93,8 +93,8 @@ export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
 export function needsNewVolumes(cluster: KVCluster): boolean {
   const restore = archiveRestoreOf(cluster);
   if (restore === null) return false;
-  const { follow, timeline, toTime, toRevision, ifEmpty } = restore;
-  if (follow || (timeline ?? toTime ?? toRevision) !== undefined) return true;
+  const { follow, timeline, toTime, toRevision, asOf, ifEmpty } = restore;
+  if (follow || (timeline ?? toTime ?? toRevision ?? asOf) !== undefined) return true;
   const { backup = {} } = cluster.spec;
   return ifEmpty === "Fail" && archiveIdentity(restore) !== archiveIdentity(backup);
 }

@@ -97,3 +97,18 @@ test("only a restore reads the bucket's past, and all pods get its encryption an
   assert.doesNotMatch(JSON.stringify(others), /asOf/);
   assert.notEqual(podsFor("2026-05-04T13:58:00Z").request, request, "a new time needs a new plan");
 });
+
+test("nodes name their store, and a plan names its owner or its standby", () => {
+  const argsOf = (bootstrap: object): string => {
+    const inputs = inputsWith({ backup: { s3 }, bootstrap });
+    const restore = archiveRestoreOf(inputs.cluster) ?? assert.fail();
+    return JSON.stringify(buildPlanPod(inputs, restore)["spec"]);
+  };
+  const { cluster, issuer } = inputsWith({ backup: { s3 } });
+  const { name, namespace, uid } = cluster.metadata;
+  assert.partialDeepStrictEqual(nodeConfig(cluster, issuer)["backup"], { name, namespace });
+  assert.ok(argsOf({}).includes(`"--allow-empty","--owner=${namespace}/${name}"`));
+  assert.doesNotMatch(argsOf({ restore: { archive: {} } }), /--owner|--standby/);
+  const promoted = argsOf({ restore: { archive: { follow: true, promote: "Planned" } } });
+  assert.ok(promoted.includes(`"--standby","${uid}"`));
+});

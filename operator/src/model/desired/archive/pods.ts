@@ -118,15 +118,19 @@ function pointOf(
 /** Chooses the timeline and the point for all shards. The kubelet retries it with a backoff. */
 export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
   const { cluster } = inputs;
+  const { name, namespace, uid } = cluster.metadata;
   return buildReader(inputs, restore, {
-    name: planPodName(cluster.metadata.name),
+    name: planPodName(name),
     annotations: { [REQUEST_ANNOTATION]: requestOf(cluster, restore) },
     command: "plan",
     args: [
       ...option("--timeline", restore.timeline),
       ...option("--to", pointOf(cluster, restore)),
       ...option("--promote", restore.promote?.toLowerCase()),
-      ...(restore.ifEmpty === "StartBlank" ? ["--allow-empty"] : []),
+      ...option("--standby", restore.promote && uid),
+      ...(restore.ifEmpty === "StartBlank"
+        ? ["--allow-empty", `--owner=${namespace}/${name}`]
+        : []),
       ...keyArguments(cluster),
     ],
     // The tool may have to restore a shard to learn the shard map.

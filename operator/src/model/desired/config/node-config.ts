@@ -90,10 +90,12 @@ function limitsOf({ limits }: SettingsSpec): JsonObject {
   return { limits: { ...limits, bodyBytesMax: Math.max(BODY_BYTES_DEFAULT, longestPut) } };
 }
 
-function backupSettings(backup: BackupSpec): JsonObject {
+function backupSettings(cluster: KVCluster, backup: BackupSpec): JsonObject {
   const { interval, full, retention, recoveryKeys } = backup;
   return {
     url: archiveUrl(backup),
+    name: storeOf(cluster).name,
+    namespace: cluster.metadata.namespace,
     intervalMs: durationMs(interval),
     fullSchedule: full.schedule,
     timeZone: full.timeZone,
@@ -114,7 +116,7 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
     ...(storage === undefined ? {} : { storage }),
     ...(compaction === undefined ? {} : { compaction }),
     ...(audit === undefined ? {} : { audit }),
-    ...(backup === undefined ? {} : { backup: backupSettings(backup) }),
+    ...(backup === undefined ? {} : { backup: backupSettings(cluster, backup) }),
     dataDir: paths.dataDir,
     logLevel,
     keyRingFile: paths.keyRing,

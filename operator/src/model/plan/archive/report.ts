@@ -18,7 +18,8 @@ export function mayArchiveNeed(observed: Observed, key: string): boolean {
   if (report === null) return true;
   const { restore, recoveredFrom } = observed.cluster.status ?? {};
   // The store reports the keys of earlier timelines, but only of those in its own archive.
-  const hasAncestor = restore?.mode === "Restore" || recoveredFrom !== undefined;
+  const hasAncestor =
+    report.parent !== null || restore?.mode === "Restore" || recoveredFrom !== undefined;
   return report.shards.some(
     ({ keysNeeded, isEnabled, isListed, hasKeyRecovery }) =>
       keysNeeded.includes(key) || (isEnabled && (!isListed || (hasAncestor && !hasKeyRecovery))),

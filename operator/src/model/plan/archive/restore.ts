@@ -20,9 +20,12 @@ import { startErrors } from "../secrets/secrets.ts";
 import { conditionOf } from "../status/condition.ts";
 import { keyAdvice } from "./advice.ts";
 import { whyShardVolumesBlock, whyVolumesBlock } from "./old-volumes.ts";
+import { backupReportOf } from "./report.ts";
+import { timelineAdvice } from "./timeline.ts";
 
 /** Errors of the tool that no retry overcomes until a person has acted. */
-const LASTING_ERROR = /^(TIMELINE_\w+|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
+const LASTING_ERROR =
+  /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
 
 /** The recorded plan. Returns null if the spec asks for another one. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
@@ -38,13 +41,25 @@ export function mayStartBlank(cluster: KVCluster): boolean {
   return currentPlan(cluster, restore)?.mode === "Blank";
 }
 
+/** A later demotion has another reason. */
+function withoutPastDemotion(
+  observed: Observed,
+  recorded: RestoreStatus | undefined,
+): RestoreStatus | undefined {
+  const isWritable = backupReportOf(observed)?.shards.every(({ demotion }) => demotion === "none");
+  if (recorded === undefined || isWritable !== true) return recorded;
+  const { readOnlyReason: _, ...rest } = recorded;
+  return rest;
+}
+
 /** The next `status.restore`. */
 export function restoreStatusOf(
-  { cluster, planPod }: Observed,
+  observed: Observed,
   state: RestoreState | null,
 ): RestoreStatus | undefined {
+  const { cluster, planPod } = observed;
   const restore = archiveRestoreOf(cluster);
-  const recorded = cluster.status?.restore;
+  const recorded = withoutPastDemotion(observed, cluster.status?.restore);
   if (restore === null || state?.work?.isPlanning !== true) return recorded;
   const request = requestOf(cluster, restore);
   if (planPod?.outcome.type !== "planned" || planPod.request !== request) return recorded;
@@ -120,7 +135,8 @@ function planning({ cluster, planPod }: Observed, restore: ArchiveRestore): Rest
     name: planPodName(cluster.metadata.name),
     task,
   });
-  return { ...state, work: { isPlanning: true, isFollowing } };
+  const why = `${state.why}${timelineAdvice(restore, state.why)}`;
+  return { ...state, why, work: { isPlanning: true, isFollowing } };
 }
 
 function restoring(observed: Observed, { follow }: ArchiveRestore, plan: string): RestoreState {

@@ -23,6 +23,7 @@ test("a standby or a chosen point never takes over the volumes of an earlier sto
     { toRevision: 5 },
     { toTime: "2026-05-04T13:59:00Z" },
     { timeline: "abc" },
+    { asOf: "2026-05-04T13:59:00Z" },
     { s3: { url: "s3://b/other" } },
   ]) {
     for (const scene of leftovers) {

@@ -198,3 +198,36 @@ test("an age in toTime counts back from the creation of the KVCluster", () => {
   const pod = buildPlanPod({ ...inputs, cluster }, archiveRestoreOf(cluster) ?? assert.fail());
   assert.match(JSON.stringify(pod), /"--to","2026-05-04T12:30:00.000Z"/);
 });
+
+function eventsOf({ statusEvents }: Plan): readonly string[] {
+  return statusEvents.map(({ reason }) => reason);
+}
+
+test("a branch is reported once as an Event, and for a day as a condition", () => {
+  const parent = { timeline: CLUSTER_ID, origin: "branch", revision: 5, timeMs: NOW } as const;
+  const branched = { ...backupReport({}), timeline: "new", parent };
+  const first = planWith(branched, planWith(backupReport({})).status);
+  assert.match(shown(first, "Archiving"), /^True Branched: .*after revision 5/);
+  assert.partialDeepStrictEqual(first.status.backup, { timeline: "new", parent: { revision: 5 } });
+  assert.ok(eventsOf(first).includes("Branched"));
+  assert.deepEqual(eventsOf(planWith(branched, first.status)), []);
+  const old = { ...branched, parent: { ...parent, timeMs: NOW - 86_400_000 } };
+  assert.match(shown(planWith(old), "Archiving"), /^True UpToDate/);
+});
+
+test("a second store on the same prefix is named in a condition and an Event", () => {
+  const otherTimelines = [{ timeline: "abc", name: "copy", namespace: "staging" }];
+  const planned = planWith({ ...backupReport({}), otherTimelines });
+  assert.match(shown(planned, "Archiving"), /^True SharedArchive: .*abc \(staging\/copy\)/);
+  assert.ok(eventsOf(planned).includes("BackupAtRisk"));
+});
+
+test("a read-only store says whether it was replaced or restored that way", () => {
+  const replaced = planWith(backupReport({}, { demotion: "replaced" }));
+  assert.match(shown(replaced, "Degraded"), /^True Replaced/);
+  assert.ok(eventsOf(replaced).includes("Replaced"));
+  const restore = { mode: "Restore", request: "", readOnlyReason: "it was demoted" } as const;
+  const copy = planWith(backupReport({ demotion: "demoted" }), { restore });
+  assert.match(shown(copy, "Degraded"), /^True Demoted: .*because it was demoted.*--undo/);
+  assert.equal(planWith(backupReport({}), { restore }).status.restore?.readOnlyReason, undefined);
+});

@@ -14,6 +14,13 @@ import type { Facts } from "../facts/facts.ts";
 import { conditionOf, type Finding, type Problem, toCondition } from "../status/condition.ts";
 import type { ArchivingReason, RestorableReason } from "../status/reasons.ts";
 import { event } from "../steps/step.ts";
+import {
+  describeBranch,
+  describeReadOnly,
+  describeRecentBranch,
+  describeSharing,
+  parentStatusOf,
+} from "./timeline.ts";
 
 const PERIOD_STEP_MS = 300_000;
 /** How long an entry may wait beyond twice `spec.backup.interval`. */
@@ -44,7 +51,7 @@ export function backupStatusOf(facts: Facts): ArchiveStatus | undefined {
   const keys = new Set(shards.flatMap((shard) => shard.keysNeeded));
   const keysNeeded = [...keys].sort().slice(0, backupLimits.keys);
   if (!shards.every(({ isListed }) => isListed)) {
-    return { timeline, periods: [], ...before, keysNeeded };
+    return { timeline, ...parentStatusOf(report), periods: [], ...before, keysNeeded };
   }
   const fullMs = Math.min(
     ...shards.map(({ fullBackups }) => Math.max(0, ...fullBackups.map(({ timeMs }) => timeMs))),
@@ -52,6 +59,7 @@ export function backupStatusOf(facts: Facts): ArchiveStatus | undefined {
   const lastTest = lastTestOf(report);
   return {
     timeline,
+    ...parentStatusOf(report),
     periods: periodsOf(report, before?.periods.at(-1)),
     ...(fullMs > 0 ? { lastFullBackup: formatTime(fullMs) } : {}),
     ...(lastTest && { lastTest }),
@@ -161,7 +169,11 @@ function findArchiving(facts: Facts): Finding<ArchivingReason> {
   if (listing !== null) return { status: "False", reason: "UploadsFailing", message: listing };
   if (backup.shards.some(({ isListed }) => !isListed)) return notReported(facts);
   const cleanup = quote(facts, "Archiving", ["delete"]);
+  const sharing = describeSharing(backup);
+  if (sharing !== null) return { status: "True", reason: "SharedArchive", message: sharing };
   if (cleanup !== null) return { status: "True", reason: "RetentionFailing", message: cleanup };
+  const branch = describeRecentBranch(backup, facts.now);
+  if (branch !== null) return { status: "True", reason: "Branched", message: branch };
   return { status: "True", reason: "UpToDate", message: "new writes are archived" };
 }
 
@@ -222,9 +234,30 @@ export function findStandbyProblems({ restore, restoreStatus }: Facts): readonly
   return [{ reason: "StandbyBehind", message: restore.why, grace }];
 }
 
+/** Why the store is read-only, if there is more to say than the nodes' alarms do. */
+export function findDemotionProblems({
+  backup,
+  cluster,
+  restoreStatus,
+}: Facts): readonly Problem[] {
+  const demotions = backup?.shards.map(({ demotion }) => demotion) ?? [];
+  if (demotions.includes("replaced")) {
+    const message =
+      "a standby has taken over, so this store stays read-only: move the clients, and then " +
+      "delete it or make it a standby (docs/operations/archive-kubernetes.md#switch-back)";
+    return [{ reason: "Replaced", message }];
+  }
+  if (demotions.includes("canceling")) {
+    const message = "the store accepts writes once the end of its demotion is archived";
+    return [{ reason: "Demoted", message }];
+  }
+  const message = restoreStatus && describeReadOnly(cluster.metadata.name, restoreStatus);
+  return message && demotions.includes("demoted") ? [{ reason: "Demoted", message }] : [];
+}
+
 const WARNINGS: ReadonlySet<string> = new Set<ArchivingReason | RestorableReason>([
   ...(["NotConfigured", "Misconfigured", "UploadsFailing", "Lagging", "RetentionFailing"] as const),
-  ...(["TestFailed", "TestOutdated", "NoKeyRecovery"] as const),
+  ...(["SharedArchive", "TestFailed", "TestOutdated", "NoKeyRecovery"] as const),
 ]);
 
 export function backupEvents(facts: Facts, status: KVClusterStatus): readonly EventIntent[] {
@@ -233,7 +266,10 @@ export function backupEvents(facts: Facts, status: KVClusterStatus): readonly Ev
     const isNew = conditionOf(facts.cluster.status, type)?.reason !== reason;
     return isNew && WARNINGS.has(reason) ? [event("BackupAtRisk", message)] : [];
   });
-  return [...warnings, ...creationEvents(facts)];
+  const isNew = status.backup?.timeline !== facts.cluster.status?.backup?.timeline;
+  const branch = isNew && facts.backup !== null ? describeBranch(facts.backup) : null;
+  const branches = branch === null ? [] : [event("Branched", branch)];
+  return [...warnings, ...branches, ...creationEvents(facts)];
 }
 
 /** When the store's ID is recorded. */
@@ -245,6 +281,8 @@ function creationEvents({ cluster, clusterId }: Facts): readonly EventIntent[] {
     const note = `the volumes already have cluster ${clusterId}, so the archive wasn't restored`;
     return [event("RestoreSkipped", note)];
   }
+  const readOnly = describeReadOnly(cluster.metadata.name, status.restore);
+  if (readOnly !== null) return [event("RestoredReadOnly", readOnly)];
   const { lostSecondsMax: lost, fenceError } = status.restore;
   if (lost === undefined) return [];
   if (lost === 0) return [event("Promoted", "the standby was promoted, and no write was lost")];

@@ -189,7 +189,8 @@ function describeJobs(
       const why = outcome.why.replace(/\. --skip-archive.*/s, "");
       const loss = "To continue without the writes that only the archive has";
       const command = `kubectl kv recover ${observed.cluster.metadata.name} --skip-archive`;
-      return `pod ${pod} failed: ${why}. To retry, delete the pod. ${loss}, run \`${command}\`, or set ${skipArchive}`;
+      const remedy = `${loss}, run \`${command}\`, or set ${skipArchive}`;
+      return `pod ${pod} failed: ${why}. To retry, delete the pod. ${remedy}`;
     }
     if (outcome.type === "failed") {
       return `pod ${pod} failed: ${outcome.why}. To retry, delete the pod. ${skip}`;

@@ -1,6 +1,6 @@
 /** The condition Degraded: all problems, even if the store serves. The worst gives the reason. */
 import { storeOf } from "../../store.ts";
-import { findStandbyProblems } from "../archive/status.ts";
+import { findDemotionProblems, findStandbyProblems } from "../archive/status.ts";
 import type { ChildrenPlan } from "../children/children.ts";
 import { findAlarms, isNodeReady } from "../facts/availability.ts";
 import { type Facts, isOutdated, memberAt } from "../facts/facts.ts";
@@ -68,6 +68,7 @@ export function findProblems(facts: Facts, sources: DegradedSources): readonly P
     ...findSickMembers(facts),
     ...findRejected(facts),
     ...pods.filter((problem) => !hasNoQuorum || problem.reason === "PodFailing"),
+    ...findDemotionProblems(facts),
     ...findAlarms(facts),
     ...findVolumeProblems(facts),
     ...(children.problems ?? []),

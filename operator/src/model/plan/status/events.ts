@@ -141,6 +141,7 @@ const DEGRADED_EVENTS: readonly EventReason[] = [
   "MemberIncompatible",
   "MemberLost",
   "PodFailing",
+  "Replaced",
   "Demoted",
   "DiskFull",
   "WritesFailing",

@@ -137,7 +137,7 @@ const RECOVERING = "Recovering";
 const ofFeatures = {
   available: ["ShardUnavailable", "Standby"],
   progressing: ["Resharding", "UpdatingShards", "Standby"],
-  degraded: ["ShardDegraded", "ReshardingBlocked", "StandbyBehind", "Demoted"],
+  degraded: ["ShardDegraded", "ReshardingBlocked", "StandbyBehind", "Replaced", "Demoted"],
 };
 
 test("each reason of Available has its cause", () => {
