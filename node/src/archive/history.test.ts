@@ -129,6 +129,14 @@ test("a restore begins above every timeline, but ignores an impossible revision"
   assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK + 7 + 2 ** 32 });
 });
 
+test("a restore right after another timeline's start doesn't get ahead of the clock", async () => {
+  const store = new MemoryStore();
+  begin(store, ["a", 1]);
+  begin(store, ["b", 20], { parent: "a" }).log(30, 30, { revision: CLOCK - 1000 });
+  const decision = await decideRestore(store, { timeline: "a" });
+  assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK });
+});
+
 test("a demoted or replaced timeline is restored only on request, and read-only", async () => {
   const resuming = { name: "", namespace: "" };
   const archive = begin(new MemoryStore(), ["a", 1]);

@@ -34,8 +34,6 @@ const NAMED_MAX = 10;
 const LATEST = { type: "latest" } as const;
 /** More revisions than a cluster can have written without archiving them. */
 const UNARCHIVED_REVISIONS = 2 ** 32;
-/** A second, in revisions. */
-const CLOCK_MARGIN = 2 ** 20;
 /** Names aren't authenticated. A forged one must not use up the revisions. */
 const CLOCK_ERROR_MS_MAX = 20 * 365 * 86_400_000;
 
@@ -215,10 +213,11 @@ function highestOf(revisions: readonly number[], nowMs: number): number {
 /**
  * The time in microseconds. No cluster writes that fast, so it's also above the revisions of
  * clusters that this archive doesn't know. Only a clock that is behind needs the known revisions.
+ * There is no margin, because a later restore might not know of a revision ahead of the clock.
  */
 export function revisionAbove(revisions: readonly number[], nowMs: number): number {
   const [clock, highest] = [Math.floor(nowMs) * 1000, highestOf(revisions, nowMs)];
-  return clock >= highest + CLOCK_MARGIN ? clock : highest + UNARCHIVED_REVISIONS;
+  return clock > highest ? clock : highest + UNARCHIVED_REVISIONS;
 }
 
 function revisionsOf(history: History): readonly number[] {
