@@ -182,6 +182,16 @@ const point = slot("name", "3");
 export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "backup list": [[archive]],
   "backup check": [[archive]],
+  "backup versions": [[slot("verb", "s3://bucket?endpoint=http://127.0.0.1:1"), "--limit", count]],
+  "backup replace-key": [
+    [
+      slot("name", secretFile),
+      "--key-ring",
+      slot("name", secretFile),
+      "--leaked",
+      slot("name", secretFile),
+    ],
+  ],
   "backup changes": [[archive, "--from", point, "--prefix", key, "--limit", count]],
   "backup export": [[archive, "--to", point, "--file", file]],
   "backup restore": [[archive, "--dry-run", "--to", point]],

@@ -96,15 +96,17 @@ scenario(
     const before = await site.save("key", "before");
     const standby = archive.follow((await archive.blank()).node);
     await standby.reaches(before);
-    for (const fault of ["down", "silent"] as const) {
+    for (const [fault, problem] of [
+      ["down", /log ECONNRESET/],
+      ["silent", /log ETIMEDOUT/],
+    ] as const) {
       proxy.fault = fault;
-      const { put } = proxy.requests;
       for (let count = 0; count < 50; count += 1) await site.client.put("key", "x".repeat(MIB / 4));
       await eventually(
         "the log is within its limit",
         async () => (await metric(site.node, "kvcluster_log_size_bytes")) < 8 * MIB,
       );
-      await eventually("an upload fails", () => proxy.requests.put > put);
+      await reports(site, problem);
       await eventually("the standby isn't ready", () => !existsSync(standby.statusFile));
     }
     proxy.fault = null;
