@@ -191,7 +191,7 @@ export class Launcher {
   /** Shard 0 is running. The balancer starts before the moves end, since clients don't see them. */
   async #startShards(directory: ClusterDirectory): Promise<void> {
     const { settings, print } = this.#parts;
-    const { wanted, known } = this.#shards;
+    const { known } = this.#shards;
     const endpoints = describeNode(settings, 1).clientAddress;
     const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
     const resharding = new Resharding({ client, print, signal: this.#stopping.signal });
@@ -204,6 +204,8 @@ export class Launcher {
             this.#adviseWithoutData(),
         );
       }
+      const wanted = await resharding.limit(this.#shards.wanted, shards.length);
+      this.#shards = { wanted, known };
       // A formation that knows its cluster ID never bootstraps.
       for (const { number, clusterId } of shards.slice(1)) this.#clusterIds.set(number, clusterId);
       for (let shard = 1; shard < Math.max(wanted, shards.length); shard += 1) {
@@ -219,7 +221,8 @@ export class Launcher {
     } finally {
       await client.close();
     }
-    for (const shard of directory.shardNumbers()) if (shard >= wanted) await this.#dropShard(shard);
+    for (const shard of directory.shardNumbers())
+      if (shard >= this.shards) await this.#dropShard(shard);
   }
 
   #addressOf(shard: number): ShardAddress {

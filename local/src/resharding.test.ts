@@ -17,7 +17,7 @@ function withResponses(responses: object[]) {
     declared.push(body);
     return shards();
   };
-  const client = { admin: { shards, configureShards } } as unknown as KVStoreClient;
+  const client = { admin: { shards, configureShards }, status: shards } as unknown as KVStoreClient;
   const { signal } = new AbortController();
   return { declared, resharding: new Resharding({ client, print: () => undefined, signal }) };
 }
@@ -32,6 +32,13 @@ test("a map from before the store had shards doesn't end a drain", async () => {
   await resharding.declare([]);
   await resharding.finish(1);
   assert.deepEqual(responses, []);
+});
+
+test("a demoted store starts with the shards that it has", async () => {
+  const { resharding } = withResponses([{ alarms: [{ code: "DEMOTED" }] }, { alarms: [] }]);
+  assert.equal(await resharding.limit(3, 2), 2);
+  assert.equal(await resharding.limit(3, 2), 3);
+  assert.equal(await resharding.limit(1, 2), 1);
 });
 
 test("the prefixes stay if the store was about to remove all of them", async () => {

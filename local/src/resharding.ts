@@ -34,6 +34,16 @@ export class Resharding {
     return this.#retry(() => client.admin.shards({ signal }));
   }
 
+  /** A demoted store can't get further shards, but it must start, so that it can be promoted. */
+  async limit(wanted: number, present: number): Promise<number> {
+    const { client, print, signal } = this.#parts;
+    if (wanted <= present) return wanted;
+    const { alarms = [] } = await this.#retry(() => client.status({ signal }));
+    if (!alarms.some(({ code }) => code === "DEMOTED")) return wanted;
+    print(`A read-only store can't get further shards. Set SHARDS=${wanted} after \`kv promote\`.`);
+    return present;
+  }
+
   /** Keeps any prefixes, and the balancing of a sharded store. @param shards all but shard 0 */
   async declare(shards: readonly ShardAddress[]): Promise<void> {
     const { client, print, signal } = this.#parts;
@@ -71,7 +81,7 @@ export class Resharding {
     if (type !== "found") throw new LaunchError("interrupted");
   }
 
-  async #retry(call: () => Promise<ShardsResponse>): Promise<ShardsResponse> {
+  async #retry<T extends object>(call: () => Promise<T>): Promise<T> {
     const { signal } = this.#parts;
     let problem = "";
     const tolerate = (error: unknown): null => {
