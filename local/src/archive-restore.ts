@@ -10,6 +10,7 @@ import {
   checkArchive,
   recordArchive,
   recoveryKeyOf,
+  renewRecipient,
   storeNameOf,
   warnIfUnarchived,
 } from "./archiving.ts";
@@ -192,6 +193,7 @@ async function follow(source: Source, first: RestorePlan): Promise<void> {
   if (seconds === 0) print("Promoted. No write was lost.");
   if (seconds > 0)
     print(`Promoted. At most ${seconds} s of writes were lost. Stop the old primary.`);
+  await renewRecipient(source);
   await finish(source, plan, built);
 }
 

@@ -58,6 +58,13 @@ export async function recordArchive(parts: RecoveryParts): Promise<void> {
   directory.update({ archive, recoveryKeyFile, unarchivedSource });
 }
 
+/** A standby reads its key file again while it runs, so a leaked key may have been replaced. */
+export async function renewRecipient(parts: RecoveryParts): Promise<void> {
+  const { archive } = parts.directory.record;
+  if (archive === null || !existsSync(recoveryKeyOf(parts))) return;
+  parts.directory.update({ archive: { ...archive, recipient: await findRecipient(parts) } });
+}
+
 async function findRecipient(parts: RecoveryParts): Promise<string> {
   const file = recoveryKeyOf(parts);
   const isNew = file === parts.directory.secrets.recoveryKey && !existsSync(file);

@@ -1,6 +1,6 @@
 /** Continuous backups as a user meets them: through `make run` and `kv`. */
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync, rmSync, truncateSync } from "node:fs";
+import { copyFileSync, existsSync, globSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
@@ -159,6 +159,23 @@ test("a standby stays one after a restart, and a forced promotion fences the pri
     /read-only/.test(await outputOf(returned, "backup status")),
   );
   await Promise.all([returned.interrupt(), standby.interrupt()]);
+});
+
+test("a promoted standby archives for the key that has replaced a leaked one", async () => {
+  const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
+  const [own, next] = [`file://${makeDirectory()}`, join(makeDirectory(), "next.txt")];
+  const standby = await launch({ FOLLOW: ARCHIVE, ARCHIVE: own, RECOVERY_KEY });
+  await standby.shows(/has caught up/);
+  await outputOf(primary, `backup replace-key ${next}`);
+  await primary.interrupt();
+  copyFileSync(next, RECOVERY_KEY);
+  await outputOf(standby, "promote --force");
+  await connect(standby);
+  await outputOf(standby, "backup now");
+  await standby.interrupt();
+  const env = { KV_DATA: makeDirectory() };
+  const { code, stderr } = await kv(["backup", "test", own, "--recovery-key", next], { env });
+  assert.equal(code, 0, stderr);
 });
 
 test("a sharded standby that is killed during its promotion needs no new import", async () => {
