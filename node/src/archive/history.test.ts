@@ -28,7 +28,7 @@ function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & Leader
   const empty = { timelines: [], markers: [], lastSegment: undefined, lastIndex: 0 };
   const position = { archive, appliedIndex: 20, revision: 20, isDemoted: false, nowMs: NOW_MS };
   return decide(
-    { ...empty, isFenced: false, isBranchFenced: false, ...tail },
+    { ...empty, isFenced: false, isBranchFenced: false, hasUnknownFence: false, ...tail },
     { type: "leader", ...position, ...change },
   );
 }
@@ -97,6 +97,24 @@ test("an outdated copy of a demoted or replaced primary doesn't branch", () => {
   const fenced = { lastSegment, isFenced: true };
   assert.deepEqual(decideLeader(fenced), { type: "demote", isReplaced: true });
   assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
+});
+
+test("a fence with an unknown key stops only an outdated or restored copy", () => {
+  const fenced = { hasUnknownFence: true };
+  const begun = (origin: NamedTimeline["origin"]) => ({
+    writers: [],
+    timeline: timelineAt("b", 20, { parent: "a", origin }),
+  });
+  for (const [tail, state] of [
+    [{ ...fenced, lastSegment: segmentOf(1, 11) }, {}],
+    [fenced, begun("snapshot")],
+    [fenced, begun("recovery")],
+  ] as const) {
+    assert.deepEqual(decideLeader(tail, state), { type: "demote", isReplaced: false });
+    assert.equal(outcomeOf(decideLeader(tail, { ...state, isDemoted: true })), "TIMELINE_DEMOTED");
+  }
+  assert.equal(decideLeader(fenced).type, "continue");
+  assert.equal(decideLeader(fenced, begun("branch")).type, "continue");
 });
 
 test("a second rollback to one disk doesn't escape the first branch's fence", async () => {

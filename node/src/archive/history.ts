@@ -52,6 +52,8 @@ export interface Tail {
   readonly isFenced: boolean;
   /** Whether one would bind a branch of it. */
   readonly isBranchFenced: boolean;
+  /** Whether either has a fence whose key the cluster lacks. It's forged, or the keys are old. */
+  readonly hasUnknownFence: boolean;
 }
 
 /** A running shard's leader. Its state must be read after the tail was listed. */
@@ -168,6 +170,12 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   const reason = findDivergence(tail, position);
   const isFenced = tail.isFenced || (reason !== null && tail.isBranchFenced);
   if (isFenced && !archive.isReplaced) return { type: "demote", isReplaced: true };
+  const isRestored = archive.writers.length === 0 && archive.timeline.origin !== "branch";
+  // An old copy may have an old key ring. But the fence isn't proved, so force can overrule it.
+  if (tail.hasUnknownFence && !archive.isReplaced && (reason !== null || isRestored)) {
+    const why = "a standby seems to have taken over: its fence has a key that this cluster lacks";
+    return demoteUntilForced(position, why);
+  }
   const others = timelines.filter(({ id }) => id !== archive.timeline.id);
   const firsts = others.map(({ firstRevision }) => firstRevision);
   if (reason === null) {
@@ -176,13 +184,16 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
     return { type: "continue", revisionMin: isBehind ? revisionAbove(firsts, nowMs) : 0 };
   }
   if (archive.isReplaced) throw takenOver("this cluster's timeline", `Also, ${reason}`);
-  if ((lastSegment?.demotedAt ?? 0) > 0) {
-    if (!position.isDemoted) return { type: "demote", isReplaced: false };
-    const advice = "if no standby will take over, `kv promote --force` begins a new timeline";
-    throw new ArchiveError("TIMELINE_DEMOTED", `${reason}, and it ends with a demotion: ${advice}`);
-  }
+  if ((lastSegment?.demotedAt ?? 0) > 0)
+    return demoteUntilForced(position, `${reason}, and it ends with a demotion`);
   const seen = [...firsts, revision, lastSegment?.revision ?? 0];
   return { type: "branch", firstRevision: revisionAbove(seen, nowMs), reason };
+}
+
+function demoteUntilForced({ isDemoted }: LeaderPosition, why: string): LeaderDecision {
+  if (!isDemoted) return { type: "demote", isReplaced: false };
+  const advice = "If no standby takes its place, `kv promote --force` begins a new timeline";
+  throw new ArchiveError("TIMELINE_DEMOTED", `${why}. ${advice}`);
 }
 
 /**

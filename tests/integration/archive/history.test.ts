@@ -1,6 +1,6 @@
 /** Real nodes whose history branches: outdated disks, a replaced primary, a canceled switch. */
 import assert from "node:assert/strict";
-import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RestorePlan } from "@kvcluster/protocol";
 import type { TestNode } from "../harness/node.test-kit.ts";
@@ -71,6 +71,22 @@ scenario("a rolled-back disk begins a new timeline, unless it was replaced", asy
   await assert.rejects(site.client.put("late", ""), DEMOTED);
   await site.client.admin.promoteCluster();
   assert.ok((await site.client.put("copy", "")).revision > next);
+});
+
+scenario("a replaced primary is read-only with a disk from before a rotation", async (archive) => {
+  const site = await archive.start();
+  const rollBack = await snapshotDisks(archive, [site.node]);
+  const ring = readFileSync(site.node.keyRing);
+  await site.save("old");
+  await site.rotate("key-2");
+  await site.save("new");
+  await archive.run("plan", "--promote", "forced");
+  writeFileSync(site.node.keyRing, ring);
+  await rollBack();
+  await assert.rejects(site.client.put("late", ""), DEMOTED);
+  await site.until("it says why", ({ problems }) => problems[0]?.code === "TIMELINE_DEMOTED");
+  await site.client.admin.promoteCluster({ force: true });
+  await site.save("forced");
 });
 
 scenario("all shards leave a timeline if one shard's disk was rolled back", async (archive) => {

@@ -174,11 +174,12 @@ export class Archiver {
     const own = archive?.clusterId === clusterId ? archive : undefined;
     const isConfirmed = tenure?.isConfirmed === true && led === own?.timeline.id;
     const { timeline, inheritedShards = [], isReplaced = false } = own ?? {};
+    const standing = { isReplaced, isRejected: Boolean(tenure?.rejection), isConfirmed };
     return {
       status,
       isConfirmed,
       directory: directoryOf(timeline?.id ?? clusterId),
-      home: timeline && shard === 0 ? { timeline, inheritedShards, isReplaced, isConfirmed } : null,
+      home: timeline && shard === 0 ? { timeline, inheritedShards, ...standing } : null,
       otherTimelines: (neighbors?.active ?? []).map(({ id, name, namespace }) => ({
         timeline: id,
         name,

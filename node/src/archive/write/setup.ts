@@ -32,6 +32,8 @@ export interface HomeTimeline {
   readonly timeline: Timeline;
   readonly inheritedShards: readonly string[];
   readonly isReplaced: boolean;
+  /** It's read-only, and may neither continue nor branch. */
+  readonly isRejected: boolean;
   /** Whether it has claimed the timeline. */
   readonly isConfirmed: boolean;
 }

@@ -91,6 +91,7 @@ export class Tenure {
   readonly #timeline: string;
   readonly #authentic = new Set<string>();
   #haveShardsFollowed = false;
+  #hasFollowedDemotion = false;
 
   constructor(setup: EnabledSetup & { readonly uploader: Uploader }, { timeline }: ArchiveState) {
     this.#setup = setup;
@@ -167,9 +168,7 @@ export class Tenure {
       decision = this.#decide(tail);
     }
     if (decision.type === "demote") {
-      const why = decision.isReplaced
-        ? "a standby was promoted"
-        : "the archive ends with a demotion";
+      const why = decision.isReplaced ? "a standby was promoted" : "a standby may take over";
       this.#setup.log.warn({}, `${why}, so this cluster becomes read-only`);
       await propose(this.#setup, { type: decision.isReplaced ? "fence" : "demote" });
       decision = this.#decide(tail);
@@ -237,28 +236,38 @@ export class Tenure {
     const { timeline } = this.#archive;
     const own = hasLineage ? predecessorsOf(timelines, timeline) : [];
     const later = hasLineage ? predecessorsOf(timelines, branchOf(timeline)) : [];
-    const isFenced = (await this.#hasFence(directory, markers)) || (await this.#isAnyFenced(own));
+    const problems: ArchiveError[] = [];
+    const isFenced =
+      (await this.#hasFence(directory, markers, problems)) ||
+      (await this.#isAnyFenced(own, problems));
     const isBranchFenced = await this.#isAnyFenced(
       later.filter((one) => one.id !== timeline.id && !own.includes(one)),
+      problems,
     );
+    this.fenceProblem = problems.at(-1) ?? null;
     this.markers = markers;
     this.timelines = timelines;
     this.isFenced = isFenced || isBranchFenced;
     const lastIndex = typeof depth === "object" ? lastIndexOf(depth) : 0;
-    return { timelines, markers, lastSegment, lastIndex, isFenced, isBranchFenced };
+    const hasUnknownFence = problems.some(({ code }) => code === "ARCHIVE_KEY_MISSING");
+    const fences = { isFenced, isBranchFenced, hasUnknownFence };
+    return { timelines, markers, lastSegment, lastIndex, ...fences };
   }
 
-  async #isAnyFenced(timelines: readonly Timeline[]): Promise<boolean> {
+  async #isAnyFenced(timelines: readonly Timeline[], problems: ArchiveError[]): Promise<boolean> {
     for (const directory of timelines.slice(-FENCES_MAX).map(({ id }) => directoryOf(id))) {
       const markers = await listMarkers(this.#setup.destination.store, directory);
-      if (await this.#hasFence(directory, markers)) return true;
+      if (await this.#hasFence(directory, markers, problems)) return true;
     }
     return false;
   }
 
-  /** Only someone with an encryption key can make a fence. */
-  async #hasFence(directory: string, markers: readonly Marker[]): Promise<boolean> {
-    if (directory === this.#setup.uploader.directory) this.fenceProblem = null;
+  /** Only someone with an encryption key can make a fence. Others are added to `problems`. */
+  async #hasFence(
+    directory: string,
+    markers: readonly Marker[],
+    problems: ArchiveError[],
+  ): Promise<boolean> {
     for (const marker of fencesOf(markers).slice(-FENCES_MAX)) {
       const path = markerPath(directory, marker);
       try {
@@ -267,7 +276,7 @@ export class Tenure {
         return true;
       } catch (error) {
         if (!(error instanceof ArchiveError && error.code.startsWith("ARCHIVE_"))) throw error;
-        this.fenceProblem = error;
+        problems.push(error);
       }
     }
     return false;
@@ -287,6 +296,11 @@ export class Tenure {
     const { home } = response;
     if (home?.isReplaced && !this.#archive.isReplaced)
       await propose(this.#setup, { type: "fence" });
+    // Only once, because all shards execute a forced promotion at the same time.
+    if (home?.isRejected && !this.#hasFollowedDemotion) {
+      await propose(this.#setup, { type: "demote" });
+      this.#hasFollowedDemotion = true;
+    }
     if (!home?.isConfirmed) {
       if (this.isConfirmed) return home;
       throw unverified(0);
