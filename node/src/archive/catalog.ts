@@ -132,6 +132,7 @@ const OPEN_DIRECTORIES = 2;
 export class CatalogReader {
   readonly #store: ObjectStore;
   readonly #directory: string;
+  readonly #isCautious: boolean;
   /** null: it's empty. Some servers keep listing such a directory. */
   #closed = new Map<string, LogDirectory | null>();
   #completeIds = new Set<string>();
@@ -139,7 +140,9 @@ export class CatalogReader {
   #hidden = "";
   #reads = 0;
 
-  constructor(store: ObjectStore, directory: string) {
+  /** @param isCautious leaves out the segments that a pending claim could still make foreign */
+  constructor(store: ObjectStore, directory: string, isCautious = false) {
+    this.#isCautious = isCautious;
     this.#store = store;
     this.#directory = directory;
   }
@@ -162,7 +165,10 @@ export class CatalogReader {
   /** Lists in the reverse order of the writes, so it never sees an object without its basis. */
   async read(): Promise<Catalog> {
     const [store, directory] = [this.#store, this.#directory];
-    const markers = await listMarkers(store, directory);
+    const markers = (await listMarkers(store, directory)).map(
+      (one): Marker =>
+        this.#isCautious && one.type === "claimed" ? { ...one, type: "confirmed" } : one,
+    );
     const [damaged, expired] = [idsMarked(markers, "damaged"), idsMarked(markers, "expired")];
     const manifests = await listNames(store, `${directory}/full`, fullName);
     const fulls = await this.#complete(

@@ -245,3 +245,13 @@ test("the last upload of a clone that lost the timeline isn't part of it", async
   const { ranges } = await archive.log(11, 12, { writer: "2.x" }).catalog();
   assert.partialDeepStrictEqual(ranges, [{ first: 2, last: 12 }]);
 });
+
+test("a segment isn't advertised while a clone's claim could still make it foreign", async () => {
+  const archive = begin(new MemoryStore(), ["a", 1]).log(11, 30);
+  const timelines = new Timelines(archive.store);
+  const store = await timelines.select(null, { type: "latest" });
+  const endOf = async () => (await timelines.settledPeriods(store)).at(-1)?.to.revision;
+  assert.equal(await endOf(), 30);
+  archive.mark({ ...claim("2.x"), index: 10 });
+  assert.equal(await endOf(), 10);
+});

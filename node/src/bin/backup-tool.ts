@@ -267,8 +267,12 @@ async function plan(reader: Reader, { promote, ...flags }: Flags, url: string): 
 }
 
 async function list({ store }: Reader): Promise<object> {
-  const all = await new Timelines(store).readAll();
-  return { timelines: all.map((one) => summarize(one, all)) };
+  const reader = new Timelines(store);
+  const all = await reader.readAll();
+  const timelines = [];
+  for (const one of all)
+    timelines.push(summarize({ ...one, periods: await reader.settledPeriods(one) }, all));
+  return { timelines };
 }
 
 function prefixOf({ prefix = "", "prefix-base64": encoded }: Flags): Uint8Array {

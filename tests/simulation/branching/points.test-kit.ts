@@ -1,9 +1,6 @@
 /** Checks the points that a listing or a site's status advertises: they restore, and they stay. */
-import { posix } from "node:path";
 import type { RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
-import { isForeign } from "../../../node/src/archive/catalog.ts";
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
-import { markerName, segmentName } from "../../../node/src/archive/names.ts";
 import { codeOf } from "../../../node/src/shards/index.ts";
 import { assertProperty, Violation } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
@@ -20,12 +17,6 @@ interface Restored {
   readonly keys: string;
 }
 
-interface Claim {
-  readonly listed: ReadonlyMap<string, StoreCatalog>;
-  readonly restored: readonly Restored[];
-  readonly laterPaths: string[];
-}
-
 export class Points {
   readonly #world: World;
   readonly #random: Random;
@@ -33,8 +24,8 @@ export class Points {
   /** By timeline, as of the last check. */
   readonly #listed = new Map<string, StoreCatalog>();
   #restored: Restored[] = [];
-  /** By writer: what was known when it made its claim, and the segments stored since. */
-  readonly #claims = new Map<string, Claim>();
+  /** What `kv backup list` would have shown of a listing. */
+  readonly #settled = new WeakMap<StoreCatalog, readonly RestorablePeriod[]>();
 
   constructor(world: World, sites: readonly Site[]) {
     this.#world = world;
@@ -42,43 +33,11 @@ export class Points {
     this.#sites = sites;
   }
 
-  /**
-   * Without conditional writes, a segment of a running original can arrive between a clone's claim
-   * and its confirmation, which voids it. No leader reports it, but a listing in between shows it.
-   * Only what listings have shown of that timeline since the claim is exempt.
-   */
-  onPut(path: string): void {
-    const [directory = "", kind, name = ""] = path.split("/");
-    if (kind === "log") for (const { laterPaths } of this.#claims.values()) laterPaths.push(path);
-    const marker = markerName.read(name);
-    if (marker?.type === "claimed" && !this.#claims.has(marker.id)) {
-      const known = { listed: new Map(this.#listed), restored: [...this.#restored] };
-      this.#claims.set(marker.id, { ...known, laterPaths: [] });
-    }
-    const claim = this.#claims.get(marker?.id ?? "");
-    if (marker?.type !== "confirmed" || claim === undefined) return;
-    this.#claims.delete(marker.id);
-    const segments = claim.laterPaths
-      .filter((one) => one.startsWith(directory))
-      .flatMap((one) => segmentName.read(posix.basename(one)) ?? []);
-    if (!segments.some((one) => isForeign([marker], one))) return;
-    this.#world.coverage.count("segments voided by a clone's confirmation");
-    for (const [id, { catalogs }] of this.#listed) {
-      if (!catalogs.has(directory)) continue;
-      const before = claim.listed.get(id);
-      if (before === undefined) this.#listed.delete(id);
-      else this.#listed.set(id, before);
-      this.#restored = this.#restored.filter(
-        (one) => one.timeline !== id || claim.restored.includes(one),
-      );
-    }
-  }
-
   /** Requires that the listings and the leaders advertise nothing that is gone. */
   async checkListings(): Promise<readonly StoreCatalog[]> {
     const { system, contents } = this.#world;
     const stores = await new system.archive.Timelines(contents).readAll();
-    for (const store of stores) this.#checkStays(store);
+    for (const store of stores) await this.#checkStays(store);
     for (const id of this.#listed.keys()) {
       const isListed = stores.some((one) => one.id === id) || this.#hasLostName(id);
       assertProperty(isListed, PROPERTIES.stays, () => `${id} is no longer listed`);
@@ -105,7 +64,7 @@ export class Points {
     const timeline = (await system.archive.listTimelines(contents)).find((one) => one.id === id);
     if (timeline === undefined) return;
     const store = await new system.archive.Timelines(contents).read(timeline);
-    this.#checkStays(store);
+    await this.#checkStays(store);
     for (const status of this.#sitesOn(id).map((site) => site.status()))
       for (const period of status?.timeline === id ? status.periods : [])
         this.#requireListed(store, period, PROPERTIES.restorable);
@@ -205,7 +164,12 @@ export class Points {
     return built.contents;
   }
 
-  #checkStays(store: StoreCatalog): void {
+  async #checkStays(store: StoreCatalog): Promise<void> {
+    const { system, contents } = this.#world;
+    const periods = await new system.archive.Timelines(contents).settledPeriods(store);
+    this.#settled.set(store, periods);
+    if (periods.at(-1)?.to.revision !== store.periods.at(-1)?.to.revision)
+      this.#world.coverage.count("segments that a clone's claim disputes");
     const before = this.#listed.get(store.id);
     for (const period of before ? this.#advertised(before) : [])
       this.#requireListed(store, period, PROPERTIES.stays);
@@ -236,8 +200,8 @@ export class Points {
     });
   }
 
-  #advertised({ periods }: StoreCatalog): readonly RestorablePeriod[] {
-    return periods.filter(({ from, to }) => from.timeMs <= to.timeMs);
+  #advertised(store: StoreCatalog): readonly RestorablePeriod[] {
+    return (this.#settled.get(store) ?? []).filter(({ from, to }) => from.timeMs <= to.timeMs);
   }
 
   #includes(store: StoreCatalog, point: Point): boolean {

@@ -46,10 +46,7 @@ export class BranchingSimulation {
     first.bucket.isFaulty = true;
     first.startClients();
     this.#restoreNowAndThen().catch(world.failed);
-    world.contents.onPut = (path) => {
-      points.onPut(path);
-      this.#checkRivals(path);
-    };
+    world.contents.onPut = (path) => this.#checkRivals(path);
     await new Events(world, this.#sites).play();
     for (const site of this.#sites.running) site.bucket.isFaulty = false;
     await world.sleep(LATE_US_MAX);

@@ -1,10 +1,10 @@
 /** Lists the timelines of an archive, and what each has. It reads only names. */
 
-import type { RestoreTarget, TimelineSummary } from "@kvcluster/protocol";
-import { type Catalog, CatalogReader, lastIndexOf, listNames } from "../catalog.ts";
+import type { RestorablePeriod, RestoreTarget, TimelineSummary } from "@kvcluster/protocol";
+import { type Catalog, CatalogReader, lastIndexOf, listMarkers, listNames } from "../catalog.ts";
 import { chooseTimeline, isReplaced } from "../history.ts";
 import { lastTestOf } from "../markers.ts";
-import { directoryOf, type NamedTimeline, TIMELINES, timelineName } from "../names.ts";
+import { directoryOf, type Marker, type NamedTimeline, TIMELINES, timelineName } from "../names.ts";
 import { advertised, membershipsOf, periodsOf, restrict } from "../periods.ts";
 import type { ObjectStore } from "../ports.ts";
 import { endMsOf, isDemoted, type StoreCatalog } from "../store-catalog.ts";
@@ -21,9 +21,12 @@ export async function listTimelines(store: ObjectStore): Promise<readonly NamedT
 
 export class Timelines {
   readonly #store: ObjectStore;
+  readonly #isCautious: boolean;
   readonly #readers = new Map<string, CatalogReader>();
 
-  constructor(store: ObjectStore) {
+  /** @param isCautious see `CatalogReader` */
+  constructor(store: ObjectStore, isCautious = false) {
+    this.#isCautious = isCautious;
     this.#store = store;
   }
 
@@ -54,6 +57,24 @@ export class Timelines {
     return all;
   }
 
+  /**
+   * The periods that may be advertised, because they stay restorable. While a clone's claim is
+   * pending, the original's last segment may still become foreign. A clone that claims after this
+   * listing of the markers sees all segments of `store`, and branches instead.
+   */
+  async settledPeriods(store: StoreCatalog): Promise<readonly RestorablePeriod[]> {
+    for (const catalog of store.shards) {
+      const isDisputing = ({ type, id, index }: Marker): boolean =>
+        type === "claimed" &&
+        index < lastIndexOf(catalog) &&
+        !catalog.markers.some((one) => one.type === "confirmed" && one.id === id);
+      if (!(await listMarkers(this.#store, catalog.directory)).some(isDisputing)) continue;
+      const cautious = new Timelines(this.#store, true);
+      return await cautious.settledPeriods(await cautious.read(store));
+    }
+    return store.periods;
+  }
+
   /** See `chooseTimeline`. */
   async select(id: string | null, target: RestoreTarget): Promise<StoreCatalog> {
     const named = id && (await listTimelines(this.#store)).find((one) => one.id === id);
@@ -61,7 +82,8 @@ export class Timelines {
   }
 
   #catalog(directory: string): Promise<Catalog> {
-    const reader = this.#readers.get(directory) ?? new CatalogReader(this.#store, directory);
+    const reader =
+      this.#readers.get(directory) ?? new CatalogReader(this.#store, directory, this.#isCautious);
     this.#readers.set(directory, reader);
     return reader.read();
   }
