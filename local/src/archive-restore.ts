@@ -19,6 +19,7 @@ import type { ClusterDirectory } from "./cluster-directory.ts";
 import { poll } from "./formation.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import { describeNode, SHARDS_MAX, shardDirectory } from "./launch-settings.ts";
+import { shellWord } from "./lost-data.ts";
 import { writeNodeConfig } from "./node-config.ts";
 import {
   commit,
@@ -109,7 +110,9 @@ async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePla
       /^TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(message) && "Choose a timeline with RESTORE_TIMELINE.",
       /^TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(message) &&
         "Set FOLLOW to the primary's archive for a standby, or RESTORE for an explicit restore.",
-      mayBeEmpty && "A new cluster never starts blank over an archive. For that, use an empty one.",
+      /^ARCHIVE_DELETED/.test(message) &&
+        `See docs/operations/archive-buckets.md, and run: npx kv backup versions ${shellWord(url)}`,
+      mayBeEmpty && "To start with an empty store instead, set ARCHIVE to an unused prefix.",
     ];
     throw new LaunchError(lines.filter((line) => line !== false).join("\n"), { cause });
   });

@@ -65,11 +65,11 @@ scenario("the histories of cloned volumes are never mixed", async (archive) => {
   await wipe(site.node);
   renameSync(`${dataDir}.clone`, dataDir);
   await site.restart({ backup: { checkpointMs: 3_600_000 } });
-  await site.until("it notices", ({ problems }) => problems[0]?.code === "ARCHIVE_FORKED");
   await Promise.all(Array.from({ length: 60 }, () => site.client.put("clone", "")));
-  await site.until("it uploads", ({ archivedRevision }) => archivedRevision === common + 60);
-  for (const to of ["latest", common + 10, common + 45])
-    await assert.rejects(archive.dump(to), /ARCHIVE_FORKED.* and .* differ/);
+  await site.save("last");
+  assert.deepEqual(await archive.dump(), { clone: "", common: "", last: "" });
+  assert.deepEqual(await archive.dump(common + 10), { common: "", original: "" });
+  await assert.rejects(archive.dump(common + 45), /ARCHIVE_GAP/);
   assert.deepEqual(await archive.dump(common), { common: "" });
 });
 

@@ -275,6 +275,18 @@ for (const [code, withinMs] of [
   });
 }
 
+test("a leader notices with its next upload that the bucket was emptied", async () => {
+  const archive = await startSingle();
+  const archiver = archive.start(0, {}, 1000);
+  await archive.pass(20_000);
+  archive.store.objects.clear();
+  await archive.cluster.write(1);
+  await archive.pass(20_000);
+  const { periods, home } = await archive.list();
+  assert.deepEqual([periods[0]?.from.revision, archiver.status()?.periods], [2, periods]);
+  assert.ok(home.markers.some(({ type }) => type === "confirmed"));
+});
+
 test("a full backup that doesn't fit leaves no parts behind", async () => {
   const archive = await startSingle();
   const archiver = archive.start(0, {}, 1000);

@@ -73,6 +73,7 @@ export class Leadership {
   #bytesSinceCheckpoint = 0;
   #isCheckpointDue = false;
   #scanDueAtMs = 0;
+  #reclaimAtMs = 0;
   /** A requested flush ends with the first listing after this entry is archived. */
   #flushIndex: number | null = null;
   #retention: { readonly catalog: Catalog; readonly plan: RetentionPlan } | null = null;
@@ -93,7 +94,7 @@ export class Leadership {
     this.#lost = new LostBackups(setup);
     this.#log = new LogArchiver(this.#setup, start, {
       writer: this.tenure.writer,
-      verify: () => this.tenure.check("markers"),
+      verify: () => this.#check("markers"),
       isLeader: () => !this.#hasEnded,
       onGap,
       // The listing finds a former shard's periods, and a checkpoint gives all a common time.
@@ -248,6 +249,21 @@ export class Leadership {
     return this.#blocked.isFull || nowMs - this.#blocked.listedAtMs >= BLOCKED_MS_MAX;
   }
 
+  /** A bucket that has lost the leader's claim has probably lost backups, too. */
+  async #check(depth: "markers" | "lineage"): Promise<void> {
+    const { runtime, options, uploader, log } = this.#setup;
+    const { tenure } = this;
+    const wasConfirmed = tenure.isConfirmed;
+    await tenure.check(depth);
+    const isListed = tenure.markers.some(({ id }) => id === tenure.writer);
+    if (!wasConfirmed || isListed || runtime.monotonicMs() < this.#reclaimAtMs) return;
+    log.warn({}, "objects have disappeared from the archive, so earlier points may be lost");
+    this.#reclaimAtMs = runtime.monotonicMs() + options.checkpointMs;
+    this.#scanDueAtMs = 0;
+    tenure.isConfirmed = false;
+    uploader.recheck();
+  }
+
   async #uploadLog(): Promise<void> {
     this.#logBytes.growth = 0;
     try {
@@ -357,7 +373,7 @@ export class Leadership {
     const { runtime, options } = this.#setup;
     const { tenure, inventory, neighbors } = this;
     const isDue = runtime.monotonicMs() >= this.#scanDueAtMs || this.#tasks.list.problem !== null;
-    if (!isDue) await tenure.check("lineage");
+    if (!isDue) await this.#check("lineage");
     // A leader's own claim changes nothing that a listing would show.
     const namesOf = (markers: readonly Marker[] = []): string =>
       JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));

@@ -28,8 +28,8 @@ const noArchiver: BackupPort = () =>
 
 function whyStillDemoted(shards: readonly ShardBackupStatus[]): string {
   if (shards.some(({ demotion }) => demotion === "replaced")) {
-    const advice = "delete the archive's markers/promoted-* objects, and promote with --force";
-    return `a standby has taken over. Only if it never served and is gone, ${advice}`;
+    const advice = "delete this timeline's markers/promoted-* objects, and promote with --force";
+    return `a standby has taken over: use it. Only if it never served and is gone, ${advice}`;
   }
   const problem = shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete");
   const cause = problem ? ` (${problem.code}: ${problem.message})` : "";
