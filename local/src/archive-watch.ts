@@ -10,6 +10,8 @@ import type { RecoveryParts } from "./recovery.ts";
 
 /** Two uploads at the default interval, and the time that idle shards need to advance. */
 const FLUSH_MS_MAX = 12_000;
+/** Shard 0 starts first and misses the others. It reports that until its next attempt. */
+const STARTING_MS = 15_000;
 const STATUS = { timeoutMs: 3_000 } as const;
 const POLL_MS = { running: 2_000, stopping: 100 } as const;
 
@@ -25,6 +27,7 @@ export class ArchiveWatch {
   #watching: Promise<unknown> = Promise.resolve();
   /** What was printed last, without the server's message, which may differ with each attempt. */
   #shown = "";
+  #startedAtMs = 0;
 
   constructor(parts: WatchParts) {
     this.#parts = parts;
@@ -33,6 +36,7 @@ export class ArchiveWatch {
   /** Returns after the first report, and continues until the signal fires. */
   async start(): Promise<void> {
     const { signal } = this.#parts;
+    this.#startedAtMs = performance.now();
     await this.#report();
     const forever = { everyMs: POLL_MS.running, withinMs: Number.POSITIVE_INFINITY, signal };
     this.#watching = poll(() => this.#report(), forever);
@@ -60,7 +64,9 @@ export class ArchiveWatch {
       if (error instanceof KVClientError) return null;
       throw error;
     });
-    const problem = status && archivingProblemOf(this.#record(status));
+    const found = status && archivingProblemOf(this.#record(status));
+    const isStarting = performance.now() - this.#startedAtMs < STARTING_MS;
+    const problem = isStarting && found?.code === "SHARD_UNAVAILABLE" ? null : found;
     const works = status?.shards.every(isArchiving) === true;
     const isListed = status?.shards.every((shard) => shard.isListed) === true;
     const unproved = isListed ? "waits for a full backup" : this.#shown || "is starting";
