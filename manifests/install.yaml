@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 424f02f04071f905be0dc88708e7cea4
+# chart 4c4c91725d58148e051a9a8d8fafe442
 ---
 apiVersion: v1
 kind: Namespace
@@ -2583,7 +2583,7 @@ spec:
                           maxLength: 256
                         origin:
                           type: string
-                          description: "How it began: restore, promotion, snapshot, recovery or branch."
+                          description: "How it began: restore, resume, promotion, snapshot, recovery or branch."
                           minLength: 0
                           maxLength: 256
                         revision:

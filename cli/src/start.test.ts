@@ -10,7 +10,7 @@ import { bundle } from "../../scripts/bundle.ts";
 import { makeDirectory } from "../testing/cli.ts";
 
 /** Code that a simple request loads. */
-const GET_BYTES_MAX = 930_000;
+const GET_BYTES_MAX = 935_000;
 
 const directory = makeDirectory();
 writeFileSync(join(directory, "package.json"), '{"type":"module","version":"1.2.3"}');

@@ -6565,6 +6565,7 @@ paths:
                               - snapshot
                               - recovery
                               - branch
+                              - resume
                       - type: "null"
                   otherTimelines:
                     type: array
@@ -6861,6 +6862,7 @@ paths:
                               - snapshot
                               - recovery
                               - branch
+                              - resume
                       - type: "null"
                   otherTimelines:
                     type: array
@@ -7157,6 +7159,7 @@ paths:
                               - snapshot
                               - recovery
                               - branch
+                              - resume
                       - type: "null"
                   otherTimelines:
                     type: array
@@ -7453,6 +7456,7 @@ paths:
                               - snapshot
                               - recovery
                               - branch
+                              - resume
                       - type: "null"
                   otherTimelines:
                     type: array
@@ -7756,6 +7760,7 @@ paths:
                               - snapshot
                               - recovery
                               - branch
+                              - resume
                       - type: "null"
                   otherTimelines:
                     type: array

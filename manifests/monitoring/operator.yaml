@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 424f02f04071f905be0dc88708e7cea4
+# chart 4c4c91725d58148e051a9a8d8fafe442
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -17,8 +17,18 @@ export interface StoreName {
   readonly namespace: string;
 }
 
-/** How a timeline began. `snapshot`: from a backup file. `branch`: from an outdated disk. */
-export type TimelineOrigin = "blank" | "restore" | "promotion" | "snapshot" | "recovery" | "branch";
+/**
+ * How a timeline began. `resume`: a store restored itself after it had lost its data. `snapshot`:
+ * from a backup file. `branch`: from an outdated disk.
+ */
+export type TimelineOrigin =
+  | "blank"
+  | "restore"
+  | "resume"
+  | "promotion"
+  | "snapshot"
+  | "recovery"
+  | "branch";
 
 /** Every revision and every time from `from` to `to`, inclusive, can be restored. */
 export interface RestorablePeriod {
@@ -108,7 +118,15 @@ const count = Type.Integer({ minimum: 0 });
 const point = { revision: count, timeMs: count };
 const periods = Type.Array(Type.Object({ from: Type.Object(point), to: Type.Object(point) }));
 const text = Type.String();
-const origin = Type.Enum(["blank", "restore", "promotion", "snapshot", "recovery", "branch"]);
+const origin = Type.Enum([
+  "blank",
+  "restore",
+  "promotion",
+  "snapshot",
+  "recovery",
+  "branch",
+  "resume",
+]);
 const task = Type.Enum(["log", "full", "list", "delete"]);
 
 /** JSON schema of {@link ShardBackupStatus}. */
@@ -168,6 +186,8 @@ export interface RestorePlan {
   readonly plannedAtMs: number;
   /** Of the new store. It's above every revision in the archive. */
   readonly firstRevision: number;
+  /** Set if the new store takes the place of the archived one, so that its fence binds it. */
+  readonly resumes?: boolean;
   /** Why the new store begins read-only. Absent if it accepts writes. */
   readonly readOnlyReason?: string;
   /** The latest restorable point at that time. */

@@ -2296,7 +2296,7 @@ spec:
                           maxLength: 256
                         origin:
                           type: string
-                          description: "How it began: restore, promotion, snapshot, recovery or branch."
+                          description: "How it began: restore, resume, promotion, snapshot, recovery or branch."
                           minLength: 0
                           maxLength: 256
                         revision:

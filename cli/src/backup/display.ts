@@ -45,6 +45,7 @@ export function describeTest(test: RestoreTestSummary | null): string {
 const ORIGINS: Readonly<Record<TimelineOrigin, string>> = {
   blank: "continued from",
   restore: "restored from",
+  resume: "resumed from",
   promotion: "promoted from",
   snapshot: "restored from a file of",
   recovery: "recovered from",

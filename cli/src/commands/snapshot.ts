@@ -8,7 +8,7 @@ import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
-import { localRecord, readerFlags, type SourceFlags } from "../backup/source.ts";
+import type { SourceFlags } from "../backup/source.ts";
 import { UsageError } from "../exit-codes.ts";
 import { toolCommand } from "../installed.ts";
 import { actionOf, type Session } from "../session.ts";
@@ -107,7 +107,13 @@ interface SalvageFlags extends SourceFlags {
 }
 
 /** A directory of the local cluster is compared with that cluster's archive. */
-function archiveFlags(session: Session, directory: string, flags: SalvageFlags): readonly string[] {
+async function archiveFlags(
+  session: Session,
+  directory: string,
+  flags: SalvageFlags,
+): Promise<readonly string[]> {
+  // Loaded here, so that other commands start without the schemas.
+  const { localRecord, readerFlags } = await import("../backup/source.ts");
   const { env } = session.streams;
   if (flags.skipArchive === true && flags.archive === undefined) return ["--skip-archive"];
   const isLocal = resolve(directory).startsWith(join(resolve(dataDir(env)), sep));
@@ -127,9 +133,14 @@ function archiveFlags(session: Session, directory: string, flags: SalvageFlags):
   ];
 }
 
-function salvage(session: Session, words: readonly string[], flags: SalvageFlags): Promise<void> {
-  const more = flags.dryRun === true ? ["--dry-run"] : archiveFlags(session, words[0] ?? "", flags);
-  return useTool(session, [...words, ...more], "salvage");
+async function salvage(
+  session: Session,
+  words: readonly string[],
+  flags: SalvageFlags,
+): Promise<void> {
+  const more =
+    flags.dryRun === true ? ["--dry-run"] : await archiveFlags(session, words[0] ?? "", flags);
+  await useTool(session, [...words, ...more], "salvage");
 }
 
 export function addSnapshotCommands(program: Command, streams: CliStreams): void {

@@ -255,3 +255,11 @@ test("a segment isn't advertised while a clone's claim could still make it forei
   archive.mark({ ...claim("2.x"), index: 10 });
   assert.equal(await endOf(), 10);
 });
+
+test("a primary that resumes during a promotion is fenced, and isn't chosen", async () => {
+  const { store } = begin(new MemoryStore(), ["a", 1]).mark(FENCE);
+  begin(store, ["b", 20], { parent: "a", origin: "promotion" });
+  begin(store, ["c", 21], { parent: "a", origin: "resume" });
+  assert.equal((await decideRestore(store, { timeline: "c" })).type, "demote");
+  assert.partialDeepStrictEqual(await decideRestore(store), { type: "branch", store: { id: "b" } });
+});

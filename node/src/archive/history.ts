@@ -241,8 +241,13 @@ function revisionsOf(history: History): readonly number[] {
 }
 
 /** Whether a timeline is the same primary as its parent, so that the parent's fence binds it. */
-function isBound({ origin }: Timeline): boolean {
-  return origin === "branch" || origin === "recovery" || origin === "snapshot";
+function isBound(timeline: Timeline): boolean {
+  return continuesPrimary(timeline) || timeline.origin === "snapshot";
+}
+
+/** A store that was restored from a file may just as well be a drill. */
+function continuesPrimary({ origin }: Timeline): boolean {
+  return origin === "branch" || origin === "recovery" || origin === "resume";
 }
 
 /** A timeline and its ancestors, newest first, for as long as `goesOn` holds for the last one. */
@@ -267,10 +272,8 @@ function lineageOf<T extends Timeline>(
  */
 export function predecessorsOf<T extends Timeline>(all: readonly T[], timeline: Timeline): T[] {
   const lineage = lineageOf<Timeline>(all, timeline, isBound);
-  const isSameDisk = ({ origin }: Timeline): boolean =>
-    origin === "branch" || origin === "recovery";
   const isSkipped = (one: T): boolean => {
-    const ancestors = lineageOf(all, one, isSameDisk).slice(1);
+    const ancestors = lineageOf(all, one, continuesPrimary).slice(1);
     return lineage.some(
       ({ origin, parent, beganAtMs }) =>
         origin === "branch" &&
@@ -429,12 +432,25 @@ export function chooseTimeline(
   id: string | null,
   target: RestoreTarget,
 ): StoreCatalog {
-  const newest = id === null ? all.at(-1) : all.find((one) => one.id === id);
-  if (id !== null) {
-    if (newest !== undefined) return newest;
-    const message = `the archive has no timeline ${id}: \`kv backup list\` shows all`;
-    throw new ArchiveError("TIMELINE_NOT_FOUND", message);
-  }
+  if (id === null)
+    return chooseInChain(
+      all.filter((one) => !hasLostToStandby(all, one)),
+      target,
+    );
+  const named = all.find((one) => one.id === id);
+  if (named !== undefined) return named;
+  const message = `the archive has no timeline ${id}: \`kv backup list\` shows all`;
+  throw new ArchiveError("TIMELINE_NOT_FOUND", message);
+}
+
+/** Whether an old primary went on in this timeline after a standby had taken its place. */
+function hasLostToStandby(all: History, store: StoreCatalog): boolean {
+  const promotedFrom = all.flatMap(({ origin, parent }) => (origin === "promotion" ? parent : []));
+  return predecessorsOf(all, store).some(({ id }) => promotedFrom.includes(id));
+}
+
+function chooseInChain(all: History, target: RestoreTarget): StoreCatalog {
+  const newest = all.at(-1);
   if (newest === undefined)
     throw new ArchiveError("ARCHIVE_EMPTY", "the archive is empty: check its URL");
   // A cluster that ended before its first full backup has nothing to offer.

@@ -23,6 +23,7 @@ export const TIMELINE_ORIGINS: readonly TimelineOrigin[] = [
   "snapshot",
   "recovery",
   "branch",
+  "resume",
 ];
 
 const origin = oneOf(TIMELINE_ORIGINS);

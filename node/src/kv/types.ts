@@ -201,8 +201,18 @@ export interface ClusterSettings {
   readonly demotedAt?: number;
 }
 
-/** How a timeline began. `snapshot`: from a backup file. `branch`: from an outdated disk. */
-export type TimelineOrigin = "blank" | "restore" | "promotion" | "snapshot" | "recovery" | "branch";
+/**
+ * How a timeline began. `resume`: a store restored itself after it had lost its data. `snapshot`:
+ * from a backup file. `branch`: from an outdated disk.
+ */
+export type TimelineOrigin =
+  | "blank"
+  | "restore"
+  | "resume"
+  | "promotion"
+  | "snapshot"
+  | "recovery"
+  | "branch";
 
 /** One history of a store in an archive. */
 export interface Timeline {

@@ -22,7 +22,7 @@ import { readPlan } from "./recovery.ts";
 import { describePartition } from "./routing/routed-replica.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
 import { ShardClient } from "./rpc/shard-client.ts";
-import { type Deadline, sleep, TICK_MS } from "./tasks.ts";
+import { type Deadline, sleep, TICK_MS, tolerate } from "./tasks.ts";
 
 type Address = Omit<ShardEntry, "phase">;
 
@@ -270,6 +270,7 @@ export class ShardAdmin {
           `shard ${number} has another active encryption key: all shards need the same key ring`,
         );
       }
+      await this.#awaitFullBackup(shard, deadline);
       await shard.step({ type: "configure", shard: number, map }, deadline);
       const state = stateOf(shard);
       if (
@@ -283,6 +284,22 @@ export class ShardAdmin {
       );
     } finally {
       close();
+    }
+  }
+
+  /**
+   * The store is restorable only from a new shard's first full backup on. So the shard joins after
+   * that, which takes a moment because it's empty. It doesn't wait for an archive that fails.
+   */
+  async #awaitFullBackup(shard: ShardClient, deadline: Deadline): Promise<void> {
+    if (this.#setup.driver().status().state.settings.archive === undefined) return;
+    const patience = this.#topology.deadline(deadline.leftMs / 2);
+    while (!patience.hasPassed) {
+      const report = await shard.callLeader("backup", "status", patience).catch(tolerate);
+      if (report === null) return;
+      const { isEnabled, isRestorable, problems } = JSON.parse(report).status;
+      if (!isEnabled || isRestorable || problems.length > 0) return;
+      await sleep(this.#setup.runtime, TICK_MS);
     }
   }
 

@@ -92,11 +92,14 @@ scenario("a replaced primary is read-only with a disk from before a rotation", a
 scenario("all shards leave a timeline if one shard's disk was rolled back", async (archive) => {
   const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
   archive.clusters.push(...store.shards);
-  for (const shard of store.shards) await shard.form();
+  await store.shard(0).form();
+  const site = new Site(store.shard(0));
+  const unsharded = await site.save("b/old");
+  await store.shard(1).form();
   await store.configure();
   await store.move("b/", 1);
-  const site = new Site(store.shard(0));
   await site.save("b/old");
+  assert.deepEqual(await archive.dump(unsharded), { "b/old": "" });
   const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
   await eventually("shard 1 is back", () => site.client.get("b/old"));
   const lost = await site.save("b/order");

@@ -163,10 +163,15 @@ export class Tool {
     const isReplaced = replaced.includes(store.id) && takeovers.isReplaced(store.id);
     const site = this.#launch(
       await this.#build(store.id, decision.target),
-      { firstRevision, origin: "restore", isReadOnly: decision.type === "demote" },
+      {
+        firstRevision,
+        origin: name === null ? "restore" : "resume",
+        isReadOnly: decision.type === "demote",
+      },
       { revisionMin, ...(name !== null && { store: name }) },
     );
-    if (store.origin === "restore") this.#world.coverage.count("restores of restores");
+    if (store.origin === "restore" || store.origin === "resume")
+      this.#world.coverage.count("restores of restores");
     if (isReplaced) takeovers.readOnly.add(site);
     return site;
   }

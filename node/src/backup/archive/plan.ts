@@ -51,7 +51,7 @@ export async function planRestore(
     nowMs: Date.now(),
   });
   if (decision.type === "reject") throw decision.error;
-  const plan = await planBranch(reader, decision);
+  const plan = { ...(await planBranch(reader, decision)), ...(resuming && { resumes: true }) };
   return decision.type === "demote" ? { ...plan, readOnlyReason: decision.reason } : plan;
 }
 

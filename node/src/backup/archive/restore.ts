@@ -73,7 +73,7 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
         engine = isSaved ? await fork(state, path) : state.built.engine;
         if (isSaved) removeBookmark(engine);
         if (hasNewKey) adoptKey(engine, keyOf(ring, ring.active));
-        const origin = plan.promotion === undefined ? "restore" : "promotion";
+        const origin = plan.promotion ? "promotion" : plan.resumes ? "resume" : "restore";
         const isReadOnly = plan.readOnlyReason !== undefined;
         return { engine, sharding, origin, isReadOnly };
       } catch (error) {

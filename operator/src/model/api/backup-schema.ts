@@ -250,7 +250,7 @@ export const backupStatusSchema = Type.Object(
       Type.Object(
         {
           timeline: string("The timeline that its data came from."),
-          origin: string("How it began: restore, promotion, snapshot, recovery or branch."),
+          origin: string("How it began: restore, resume, promotion, snapshot, recovery or branch."),
           revision: count("The last revision that the two have in common."),
           time: time("When it began."),
         },
