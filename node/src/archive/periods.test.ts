@@ -20,6 +20,12 @@ test("a period runs from a full backup to the next missing entry", () => {
   assert.deepEqual(periodsOf({ ranges, fulls: [] }), []);
 });
 
+test("a new leader's overlapping segment doesn't take back the last millisecond", () => {
+  const repeated = { ...segmentOf(1, 7), timeMs: 59 };
+  assert.equal(mergeRanges([segmentOf(3, 6), repeated])[0]?.timeMs, 60);
+  assert.equal(mergeRanges([segmentOf(1, 6), repeated])[0]?.timeMs, 60);
+});
+
 test("a backup from a clock that was ahead doesn't hide its period", () => {
   const fulls = [{ ...fullAt(2), timeMs: 5000 }, fullAt(4)];
   const periods = advertised(periodsOf({ ranges: [segmentOf(1, 9)], fulls }));

@@ -38,11 +38,13 @@ export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
     const { first, revision } = previous ?? range;
     const { last, term, timeMs, demotedAt } =
       previous && previous.last > range.last ? previous : range;
+    // A leader that uploads the same entries again may not know that their millisecond is closed.
+    const isClosed = previous?.timeMs === timeMs + 1 || range.timeMs === timeMs + 1;
     merged.push({
       first,
       last,
       term,
-      timeMs,
+      timeMs: isClosed ? timeMs + 1 : timeMs,
       demotedAt,
       revision: Math.max(revision, range.revision),
     });

@@ -339,7 +339,13 @@ test("a resource that breaks the schema is reported with the field, not reconcil
 
 function restore(name: string, clusterName: string): object {
   const metadata = { ...Object(wireCluster()).metadata, name };
-  return { metadata, spec: { cluster: clusterName, salvage: { clusterId: "c", skipMembers: [] } } };
+  return {
+    metadata,
+    spec: {
+      cluster: clusterName,
+      salvage: { clusterId: "c", skipMembers: [], skipArchive: false },
+    },
+  };
 }
 
 test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret", async (t) => {

@@ -4,6 +4,7 @@ import fs from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { after, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { MemoryStore } from "../../../testing/archive/memory-store.ts";
 import { testStoreContract } from "../../../testing/archive/store-contract.ts";
 import type { ObjectStore } from "../../archive/index.ts";
@@ -73,6 +74,7 @@ test("a hung mount occupies one thread, and calls that timed out never start", a
   const stat = t.mock.method(fs, "stat", () => mount.promise);
   for (let round = 0; round < 3; round += 1) {
     const calls = [store.get("a"), store.get("b"), store.put("c", BYTES)];
+    await nextTurn();
     t.mock.timers.tick(30_000);
     await Promise.all(calls.map((call) => assert.rejects(call, { code: "ETIMEDOUT" })));
   }
