@@ -1,6 +1,8 @@
 /** Whole stores in simulated time, where the test brings the only faults. */
 import assert from "node:assert/strict";
+import { posix } from "node:path";
 import { test } from "node:test";
+import { segmentName } from "../../../node/src/archive/names.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
 import { PREFIXES } from "./client-record.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
@@ -32,8 +34,12 @@ test("a copy's shard 0 uploads nothing to a timeline in which another shard is a
     const log = `${first.leader(0)?.archiver.report()?.directory}/log/`;
     first.crash(first.nodes.filter(({ volume }) => volume.shard === 0));
     const origin = first.snapshot();
-    const archived = pathsOf(world, "/log/").length;
-    await sites.require(first, "shard 1", () => pathsOf(world, "/log/").length > archived + 1);
+    const shard = first.leader(1) ?? assert.fail();
+    const { lastIndex } = shard.replica.status().raft;
+    const isAhead = (path: string): boolean =>
+      (segmentName.read(posix.basename(path))?.last ?? 0) > lastIndex;
+    const shardLog = `${shard.archiver.report()?.directory}/log/`;
+    await sites.require(first, "shard 1", () => pathsOf(world, shardLog).some(isAhead));
     first.destroy();
     const before = pathsOf(world, log);
 
