@@ -47,3 +47,12 @@ test("the error for a target names the nearest points", () => {
   assert.match(at(5), /in a gap.* revision 4 .* revision 8 /);
   assert.match(at(10), /after the end.* revision 9 .*pass 9 or "latest"/);
 });
+
+test("a shard that joins a store at revision 1 leaves its earlier times restorable", () => {
+  const between = (fromMs: number, toMs: number): RestorablePeriod => ({
+    from: { revision: 1, timeMs: fromMs },
+    to: { revision: 9, timeMs: toMs },
+  });
+  const periods = restrict([between(10, 90)], [between(20, 90)], between(30, 99));
+  assert.deepEqual(periods, [between(10, 90)]);
+});

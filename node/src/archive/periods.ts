@@ -120,7 +120,7 @@ export function restrict(
   const allowed: RestorablePeriod[] = [];
   for (const next of [before, ...shard, { from: to, to: END }]) {
     const last = allowed.at(-1);
-    if (last && next.from.revision <= last.to.revision && next.from.timeMs <= last.to.timeMs)
+    if (last && next.from.revision <= last.to.revision + 1 && next.from.timeMs <= last.to.timeMs)
       allowed[allowed.length - 1] = {
         from: combine(Math.min, last.from, next.from),
         to: combine(Math.max, last.to, next.to),

@@ -52,7 +52,7 @@ function describe(error: unknown): readonly [code: string, reason: string] {
 /** Also removes the password of a proxy. */
 function withoutIds(message: string): string {
   return message
-    .replaceAll(/\/\/\S*@/g, "//")
+    .replaceAll(/\/\/[^\s/]*@/g, "//")
     .replaceAll(/(arn:[\w-]+:s3:::[^/\s]+\/)[^\s"]+/g, "$1*")
     .replaceAll(/((?:request|host|trace)[ _-]?id\W{1,3})[\w+/=-]+/gi, "$1*")
     .replaceAll(/\d{4}-?\d\d-?\d\dT[\d:.]+Z|[\da-f-]{16,}/gi, "*")
