@@ -54,5 +54,5 @@ test("a shard that joins a store at revision 1 leaves its earlier times restorab
     to: { revision: 9, timeMs: toMs },
   });
   const periods = restrict([between(10, 90)], [between(20, 90)], between(30, 99));
-  assert.deepEqual(periods, [between(10, 90)]);
+  assert.deepEqual(advertised(periods), [between(10, 90)]);
 });
