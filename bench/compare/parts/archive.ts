@@ -270,7 +270,8 @@ async function withS3(
   );
   const s3 = await startS3Server();
   try {
-    return { text: (await measure(s3.url)).join("\n\n"), measurements: [] };
+    const url = (prefix: string) => s3.url(prefix, { endpoint: s3.directEndpoint });
+    return { text: (await measure(url)).join("\n\n"), measurements: [] };
   } finally {
     await s3.stop();
   }

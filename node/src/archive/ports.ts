@@ -36,7 +36,7 @@ export interface Listing {
 export interface ObjectStore {
   /** Stores an object atomically and durably. */
   put(path: string, bytes: Uint8Array): Promise<void>;
-  /** Returns null if the object doesn't exist. */
+  /** Returns null if the object doesn't exist. The caller owns the result's memory. */
   get(path: string): Promise<Uint8Array | null>;
   /** A directory that doesn't exist is empty. A bucket that doesn't exist is an error. */
   list(directory: string): Promise<Listing>;
@@ -47,7 +47,10 @@ export interface ObjectStore {
 /** Encrypts whole objects, and binds each to its path. */
 export interface ObjectCipher {
   seal(path: string, plain: Uint8Array): Uint8Array;
-  /** @throws ArchiveError ARCHIVE_DAMAGED, ARCHIVE_KEY_MISSING, NEWER_VERSION */
+  /**
+   * May overwrite `sealed`.
+   * @throws ArchiveError ARCHIVE_DAMAGED, ARCHIVE_KEY_MISSING, NEWER_VERSION
+   */
   open(path: string, sealed: Uint8Array): Promise<Uint8Array>;
 }
 

@@ -45,6 +45,8 @@ interface Sealer {
   count: number;
 }
 
+type Scratch = ArrayBuffer | "in place";
+
 export interface ValueCipherOptions {
   /** Lower only in tests. */
   readonly sealsPerSubkeyMax?: number;
@@ -103,10 +105,10 @@ export class ValueCipher {
 
   /**
    * Decrypts what `seal` made for the same key name.
-   * @param scratch memory for the result, if it fits
+   * @param scratch memory for the result, if it fits. "in place" overwrites the ciphertext
    * @throws CryptoError RECORD_TRUNCATED, RECORD_VERSION, RECORD_REJECTED, KEY_MISSING
    */
-  open(keyName: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
+  open(keyName: Uint8Array, sealed: Uint8Array, scratch?: Scratch): Uint8Array {
     try {
       const value = this.#open(keyName, sealed, scratch);
       this.#opened += 1;
@@ -148,12 +150,12 @@ export class ValueCipher {
     };
   }
 
-  #open(keyName: Uint8Array, sealed: Uint8Array, scratch: ArrayBuffer | undefined): Uint8Array {
+  #open(keyName: Uint8Array, sealed: Uint8Array, scratch: Scratch | undefined): Uint8Array {
     const headerBytes = headerLength(sealed);
     const subkey = this.#subkeyOf(sealed, headerBytes);
-    const length = sealed.length - headerBytes - COUNTER_BYTES - TAG_BYTES;
-    const fits = scratch !== undefined && length <= scratch.byteLength;
-    const value = new Uint8Array(fits ? scratch : new ArrayBuffer(length), 0, length);
+    const [start, end] = [headerBytes + COUNTER_BYTES, sealed.length - TAG_BYTES];
+    const value =
+      scratch === "in place" ? sealed.subarray(start, end) : allocate(end - start, scratch);
     if (subkey.open(this.#gcmHeaderOf(keyName, sealed, headerBytes), value, sealed)) return value;
     const why = "a value can't be decrypted: the key ring is wrong, or the value is damaged";
     throw new CryptoError("RECORD_REJECTED", why);
@@ -216,6 +218,11 @@ function startsWith(sealed: Uint8Array, header: Uint8Array): boolean {
   let at = header.length - 1;
   while (at >= 0 && sealed[at] === header[at]) at -= 1;
   return at < 0;
+}
+
+function allocate(length: number, scratch: ArrayBuffer | undefined): Uint8Array {
+  const fits = scratch !== undefined && length <= scratch.byteLength;
+  return new Uint8Array(fits ? scratch : new ArrayBuffer(length), 0, length);
 }
 
 /** From Node's pool: memory of its own costs a small value more than everything around it. */

@@ -252,7 +252,11 @@ export function tick(node: NodeState): void {
 function tickElection(node: NodeState): void {
   node.electionElapsedTicks += 1;
   tickForwardedReads(node);
-  if (node.electionElapsedTicks < node.electionDeadlineTicks) return;
+  // The only voter has no leader to wait for. etcd skips that wait at its start, too.
+  const { voters } = node.configurations;
+  const isSoleVoter = voters.length === 1 && voters[0] === node.id;
+  const isDue = node.electionElapsedTicks >= node.electionDeadlineTicks;
+  if (!isDue && !(isSoleVoter && node.role === "follower" && mayCampaign(node))) return;
   node.electionElapsedTicks = 0;
   if (mayCampaign(node)) startPreVote(node);
   else forgetLeader(node);

@@ -17,6 +17,8 @@ export type S3Credentials = Readonly<Record<"AWS_ACCESS_KEY_ID" | "AWS_SECRET_AC
 export interface S3Server {
   /** The proxy's. */
   readonly endpoint: string;
+  /** The server's own, for benchmarks: the proxy takes half as much CPU time as a restore. */
+  readonly directEndpoint: string;
   readonly bucket: string;
   /** As environment variables, or as the data of a Secret. */
   readonly credentials: S3Credentials;
@@ -93,6 +95,7 @@ export async function startS3Server(options: S3ServerOptions = {}): Promise<S3Se
   const access = { endpoint: proxy.endpoint, credentialsDirectory: directory };
   return {
     ...access,
+    directEndpoint: `http://127.0.0.1:${port}`,
     bucket: BUCKET,
     credentials,
     caFile,

@@ -15,6 +15,9 @@ import { type Archive, ArchiveError } from "../ports.ts";
 /** A day has thousands of small segments, so their latency must overlap. */
 const AHEAD_MAX = { objects: 16, bytes: 6 * 1024 * 1024 };
 
+/** A smaller buffer may share its memory with others. */
+const FREED_BYTES_MIN = 256 * 1024;
+
 interface Sized {
   readonly objectBytes: number;
 }
@@ -36,7 +39,7 @@ async function* prefetch<T extends Sized>(
   yield* queue;
 }
 
-/** The chunks of a full backup's snapshot. @throws ArchiveError */
+/** The chunks of a full backup's snapshot, each valid until the next. @throws ArchiveError */
 export async function* readFull(
   archive: Archive,
   directory: string,
@@ -48,8 +51,14 @@ export async function* readFull(
     objectBytes,
     path: partPath(directory, full.id, at),
   }));
-  for await (const { download } of prefetch(parts, ({ path }) => readObject(archive, path, full)))
-    yield* partFormat.read(new ByteReader(await download));
+  const read = ({ path }: { readonly path: string }) => readObject(archive, path, full);
+  for await (const { download } of prefetch(parts, read)) {
+    const part = await download;
+    yield* partFormat.read(new ByteReader(part));
+    // Left to the garbage collector, the parts make it take a third of a restore's CPU time.
+    if (part.length >= FREED_BYTES_MIN && part.buffer instanceof ArrayBuffer)
+      part.buffer.transfer(0);
+  }
 }
 
 /** The entries in (after, last]. */

@@ -65,6 +65,7 @@ export function sealObject(
 }
 
 /**
+ * Decrypts in place, so `sealed` is lost even if it fails.
  * @param findRing returns a ring with the key, or throws
  * @throws ArchiveError ARCHIVE_DAMAGED, NEWER_VERSION
  */
@@ -87,8 +88,9 @@ export async function openObject(
     /^([\w.-]+) ([\w.-]+) (\w+)$/.exec(header.toString("latin1", NAME_AT)) ?? [];
   if (!ringId || !keyId || !fingerprint) throw damaged();
   const { cipher } = derive(await findRing({ ringId, keyId, fingerprint }));
+  const record = new Uint8Array(bytes.buffer, bytes.byteOffset + recordAt, bytes.length - recordAt);
   try {
-    return cipher.open(Buffer.from(path), bytes.subarray(recordAt));
+    return cipher.open(Buffer.from(path), record, "in place");
   } catch (error) {
     throw error instanceof CryptoError ? damaged() : error;
   }

@@ -8,6 +8,7 @@ import {
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
 import { ArchiveError } from "../../archive/index.ts";
+import { ByteWriter } from "../../codec/index.ts";
 import type { StoreLimits } from "./limits.ts";
 import { readS3Files, s3Config } from "./s3-config.ts";
 import { fieldOf } from "./store-error.ts";
@@ -57,8 +58,10 @@ export class S3Connection {
             const response: { statusCode: number; body: Readable } = Object(result.response);
             const isObject = action.startsWith("GetObject") && response.statusCode === 200;
             const bytesMax = isObject ? this.limits.objectBytesMax : DOCUMENT_BYTES_MAX;
+            const declared = Number(fieldOf(response, "headers", "content-length")) || 0;
             this.server = fieldOf(response, "headers", "server");
-            response.body = Readable.from(await readBody(response.body, bytesMax, watchdog));
+            const body = await readBody(response.body, { bytesMax, declared }, watchdog);
+            response.body = Readable.from([Buffer.from(body.buffer, body.byteOffset, body.length)]);
             return result;
           },
           { step: "deserialize", priority: "low" },
@@ -85,18 +88,20 @@ export class S3Connection {
   }
 }
 
-async function readBody(body: Readable, bytesMax: number, watchdog: Watchdog): Promise<Buffer[]> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
+/** Copies each chunk at once. Chunks that were kept would cause full garbage collections. */
+async function readBody(
+  body: Readable,
+  { bytesMax, declared }: { readonly bytesMax: number; readonly declared: number },
+  watchdog: Watchdog,
+): Promise<Uint8Array> {
+  const writer = new ByteWriter(Math.min(declared, bytesMax));
   for await (const chunk of body) {
     watchdog.expect("the rest of a response");
-    chunks.push(chunk);
-    bytes += chunk.length;
-    if (bytes > bytesMax) {
+    if (writer.length + chunk.length > bytesMax)
       throw new ArchiveError("ARCHIVE_TOO_LARGE", `a response has more than ${bytesMax} bytes`);
-    }
+    writer.raw(chunk);
   }
-  return chunks;
+  return writer.finish();
 }
 
 export function unexpected(what: string): ArchiveError {

@@ -122,7 +122,9 @@ export async function download(
   const found = await connection.send(action, command).catch(nullIfMissing);
   if (found === null) return null;
   if (!(found.Body instanceof Readable)) throw unexpected("the response has no body");
-  return Buffer.concat(await found.Body.toArray());
+  // The connection has read it into a single chunk.
+  const [body = Buffer.alloc(0)] = await found.Body.toArray();
+  return body;
 }
 
 /** Yields to the event loop after each MiB, which takes about 2 ms. */

@@ -2,13 +2,13 @@
  * Decodes the chunks of a snapshot into rows, and checks that they are complete, undamaged and in
  * order. It holds at most one incomplete row, and rejects an oversized one before buffering it.
  */
-import { crc32 } from "node:zlib";
 import { DecodeError } from "../../codec/index.ts";
 import type { EngineRow } from "../engine.ts";
 import {
   decodeChunk,
   decodeSnapshotHeader,
   decodeSnapshotTrailer,
+  extendCrc,
   type SnapshotHeader,
 } from "./format.ts";
 
@@ -135,6 +135,7 @@ export class SnapshotDecoder {
         this.#header = decodeSnapshotHeader(payload);
         return NO_ROWS;
       case "rows":
+        this.#crc = extendCrc(this.#crc, bytes);
         return this.#takeRows(payload);
       case "trailer":
         this.#takeTrailer(payload);
@@ -146,7 +147,6 @@ export class SnapshotDecoder {
     if (this.#header === null) throw new DecodeError("rows before the header");
     if (this.#isComplete) throw new DecodeError("rows after the trailer");
     this.#rowBytes += payload.length;
-    this.#crc = crc32(payload, this.#crc);
     return this.#stream.push(payload);
   }
 

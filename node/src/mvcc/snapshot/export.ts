@@ -6,7 +6,6 @@
  * later log entries depend on it. Its state therefore claims a history that it lacks, and must not
  * serve clients before `forceNewCluster` has run.
  */
-import { crc32 } from "node:zlib";
 import {
   currentKey,
   decodeRecord,
@@ -35,6 +34,7 @@ import {
   encodeChunk,
   encodeSnapshotHeader,
   encodeSnapshotTrailer,
+  extendCrc,
   type SnapshotHeader,
 } from "./format.ts";
 
@@ -270,8 +270,9 @@ export class SnapshotExport {
       return this.next();
     }
     this.#rowBytes += payload.length;
-    this.#crc = crc32(payload, this.#crc);
-    return this.#chunk("rows", payload);
+    const chunk = this.#chunk("rows", payload);
+    this.#crc = extendCrc(this.#crc, chunk);
+    return chunk;
   }
 
   #chunk(kind: ChunkKind, payload: Uint8Array): Uint8Array {

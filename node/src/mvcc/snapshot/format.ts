@@ -6,7 +6,8 @@
  *   CRC-32 u32 of everything before it
  *
  * The first chunk is the header. The rows follow as one stream of (key length u32, value length
- * u32, key, value), which may be split anywhere. The trailer has counts and the CRC of all rows.
+ * u32, key, value), which may be split anywhere. The trailer has counts, and a CRC of the CRCs of
+ * the chunks with rows.
  */
 import { crc32 } from "node:zlib";
 import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
@@ -115,8 +116,13 @@ export function decodeSnapshotHeader(payload: Uint8Array): SnapshotHeader {
 export interface SnapshotTrailer {
   readonly rows: number;
   readonly bytes: number;
-  /** CRC-32 of all row bytes, over the cuts between chunks. */
+  /** See `extendCrc`. It rejects a mix of the chunks of two snapshots. */
   readonly crc: number;
+}
+
+/** Adds a chunk of rows to the trailer's CRC, which starts at 0. Reads only the chunk's own CRC. */
+export function extendCrc(crc: number, chunk: Uint8Array): number {
+  return crc32(chunk.subarray(-CRC_BYTES), crc);
 }
 
 export function encodeSnapshotTrailer(trailer: SnapshotTrailer): Uint8Array {
