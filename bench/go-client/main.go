@@ -23,6 +23,7 @@ import (
 
 var order struct {
 	Load, Token                string
+	User, Password             string
 	Endpoints                  []string
 	InFlight, ValueBytes, Keys int
 	WarmUpSeconds, Seconds     float64
@@ -205,8 +206,13 @@ func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &order))
 	http.DefaultClient.Transport = &http.Transport{MaxIdleConnsPerHost: order.InFlight}
 	api, load, _ := strings.Cut(order.Load, " ")
-	if api == "contend" {
-		contend(load)
+	if run, found := map[string]func(string){
+		"contend": contend,
+		"flood":   flood,
+		"quiet":   func(string) { quiet() },
+		"users":   func(string) { enableUsers() },
+	}[api]; found {
+		run(load)
 		return
 	}
 	run := map[string]func(load, value string) operation{

@@ -37,11 +37,11 @@ function operationId({ method, path }: Route): string {
   return method.toLowerCase() + capitalized.join("");
 }
 
-function permissionOf({ access, method }: Route): string {
-  if (access !== "token") return `Requires the verb \`${access}\`.`;
-  return method === "GET"
-    ? "Requires a token with any grant."
-    : "Requires `read` on the keys it reads and `write` on those it changes, in both branches.";
+function permissionOf({ access }: Route): string {
+  if (access === "token") return "Requires a token with any grant.";
+  return access === "readOrWrite"
+    ? "Requires `read` on the keys it reads and `write` on those it changes, in both branches."
+    : `Requires the verb \`${access}\`.`;
 }
 
 function operationOf(app: FastifyInstance, route: Route): FastifySchema {

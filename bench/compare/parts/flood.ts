@@ -1,116 +1,130 @@
-/** Whether the limits of one client protect the others. */
-import { type ChildProcess, spawn } from "node:child_process";
+/** Whether a client keeps its latency beside another one that floods its node, without limits. */
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { mintToken } from "@kvcluster/client";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import { generatePassword } from "../../../client/src/password.ts";
 import {
   type BenchContext,
-  KEYS,
   median,
   milliseconds,
   type Part,
   type PartReport,
   rate,
+  showRatio,
   VALUE_BYTES,
+  withSystem,
 } from "../bench-context.ts";
-import type { FloodOrder } from "../flood.ts";
-import { startKvCluster } from "../kvcluster-system.ts";
-import { TOKEN_VARIABLE } from "../load-order.ts";
-import { type Measured, measure, warmUp } from "../run-load.ts";
 import type { RunningSystem } from "../running-system.ts";
 import { table } from "../table.ts";
+import { buildGoClient, KEYS, programOf, type Result, runLoad } from "./go-client.ts";
 
-const PROGRAM = fileURLToPath(new URL("../flood.ts", import.meta.url));
-const FLOOD_CONNECTIONS = 64;
-/** Puts a second on each node. With the first, the flood may write more than the other client. */
-const FLOOD_RATES = [100, 10] as const;
-const QUIET = { mix: "put", connections: 32, rate: 200 } as const;
+const execute = promisify(execFile);
 
-/** @param directory of the cluster */
-async function startFlood(running: RunningSystem, directory: string): Promise<ChildProcess> {
-  const { endpoints } = running.target;
-  const order: FloodOrder = { endpoints, connections: FLOOD_CONNECTIONS };
-  const secret = readFileSync(join(directory, "secrets", "jwt-secret"), "latin1").trimEnd();
-  const token = mintToken({
-    secret: Buffer.from(secret, "latin1"),
-    subject: "flood",
-    ttlSeconds: 3_600,
-    grants: [{ prefix: "", verbs: ["write"] }],
+const FLOODS = ["puts", "lists", "watches", "logins"] as const;
+const FLOOD_IN_FLIGHT = 256;
+
+/** What both clients need to reach the flooded member. */
+interface Target {
+  readonly endpoints: readonly string[];
+  readonly password: string;
+}
+
+interface Round {
+  readonly alone: Result;
+  readonly beside: Result;
+  readonly floodPerSecond: number;
+}
+
+async function writePolicies(directory: string): Promise<{ path: string; password: string }> {
+  const { password, hash } = await generatePassword();
+  const users = ["quiet", "flood"].map((name) => ({ name, passwordHashes: [hash] }));
+  const grants = [{ prefix: "", verbs: ["read", "write"] }];
+  const policies = [{ name: "users", match: { iss: "kvcluster-users" }, grants }];
+  const path = join(directory, "flood-policies.json");
+  writeFileSync(path, JSON.stringify({ users, policies }), { mode: 0o600 });
+  return { path, password };
+}
+
+async function runQuiet(context: BenchContext, target: Target, seconds: number): Promise<Result> {
+  const order = JSON.stringify({ ...target, load: "quiet", user: "quiet", seconds });
+  return JSON.parse((await execute(programOf(context), [order])).stdout);
+}
+
+async function runRound(context: BenchContext, target: Target, kind: string): Promise<Round> {
+  const { seconds, warmUpSeconds } = context.sizes;
+  const alone = await runQuiet(context, target, seconds);
+  const load = { load: `flood ${kind}`, inFlight: FLOOD_IN_FLIGHT, valueBytes: VALUE_BYTES };
+  const order = JSON.stringify({ ...target, ...load, user: "flood", keys: KEYS });
+  // A real flood comes from another machine, so its generator gets only the time that is left.
+  const flood = spawn("nice", ["-n", "19", programOf(context), order], {
+    stdio: ["pipe", "pipe", "inherit"],
   });
-  const flood = spawn(process.execPath, [PROGRAM, JSON.stringify(order)], {
-    env: { ...process.env, [TOKEN_VARIABLE]: token },
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  await once(flood.stdout, "data");
-  return flood;
-}
-
-function writePolicies(directory: string, requestsPerSecond: number): string {
-  const limits = { requestsPerSecond, requestsInFlight: 16 };
-  const match = { iss: "kvcluster", sub: "flood" };
-  const policies = [{ name: "flood", match, limits, grants: [] }];
-  const path = join(directory, "policies.json");
-  writeFileSync(path, JSON.stringify({ policies }));
-  return path;
-}
-
-interface Latencies {
-  readonly alone: readonly Measured[];
-  readonly besideFlood: readonly Measured[];
-}
-
-async function measureBoth(context: BenchContext, allowed: number): Promise<Latencies> {
-  const directory = join(context.directory, `flooded-${allowed}`);
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const { sizes, say } = context;
-  const { seconds, warmUpSeconds } = sizes;
-  const env = { KVCLUSTER_AUTH_POLICIES_FILE: writePolicies(context.directory, allowed) };
-  const running = await startKvCluster(directory, { env });
-  const ask = async (name: string): Promise<Measured> => {
-    const load = { ...QUIET, seconds, warmUpSeconds, keys: KEYS, valueBytes: VALUE_BYTES };
-    const result = await measure(running, load);
-    say(`  ${name}: p50 ${milliseconds(result.p50)} ms, p99 ${milliseconds(result.p99)} ms`);
-    return result;
-  };
-  const alone: Measured[] = [];
-  const besideFlood: Measured[] = [];
   try {
-    await warmUp(running, sizes.firstSeconds);
-    for (let round = 0; round < sizes.putRounds; round += 1) {
-      alone.push(await ask("alone"));
-      const flood = await startFlood(running, directory);
-      try {
-        besideFlood.push(await ask("beside the flood"));
-      } finally {
-        flood.kill("SIGKILL");
-      }
-    }
+    await once(flood.stdout, "readable");
+    await runQuiet(context, target, warmUpSeconds / 2);
+    const beside = await runQuiet(context, target, seconds);
+    flood.stdin.end();
+    return { alone, beside, floodPerSecond: JSON.parse(await text(flood.stdout)).perSecond };
   } finally {
-    await running.stop();
+    flood.kill("SIGKILL");
   }
-  return { alone, besideFlood };
+}
+
+async function measureSystem(context: BenchContext, running: RunningSystem, password: string) {
+  const load = { inFlight: 64, valueBytes: VALUE_BYTES, keys: KEYS };
+  await runLoad(context, running, { ...load, load: "grpc fill" });
+  const warmUp = { ...load, load: "grpc put", seconds: context.sizes.firstSeconds };
+  await runLoad(context, running, warmUp);
+  const leader = running.etcdEndpoints[(await running.leader()) ?? 0] ?? "";
+  const target = { endpoints: [leader], password };
+  if (running.target.system === "etcd")
+    await execute(programOf(context), [JSON.stringify({ ...target, load: "users" })]);
+  const rows: string[][] = [];
+  for (const kind of FLOODS) {
+    const rounds: Round[] = [];
+    while (rounds.length < context.sizes.rounds) rounds.push(await runRound(context, target, kind));
+    rows.push(cellsOf(rounds));
+    context.say(`  ${running.target.system}, ${kind}: ${cellsOf(rounds).join(" | ")}`);
+  }
+  return rows;
+}
+
+function cellsOf(rounds: readonly Round[]): string[] {
+  const medianOf = (read: (round: Round) => number): number => median(rounds.map(read));
+  const [alone, beside] = [medianOf((one) => one.alone.p99), medianOf((one) => one.beside.p99)];
+  const failed = rounds.reduce((sum, one) => sum + one.beside.failed, 0);
+  const served = rate(medianOf((one) => one.floodPerSecond));
+  return [
+    showRatio(beside / alone),
+    milliseconds(alone),
+    milliseconds(beside),
+    `${failed}`,
+    served,
+  ];
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  const rows: string[][] = [];
-  for (const allowed of FLOOD_RATES) {
-    const { alone, besideFlood } = await measureBoth(context, allowed);
-    for (const quantile of ["p50", "p99"] as const) {
-      const before = median(alone.map((one) => one[quantile]));
-      const beside = median(besideFlood.map((one) => one[quantile]));
-      const ratio = (beside / before).toFixed(2);
-      rows.push([`${allowed}`, quantile, milliseconds(before), milliseconds(beside), ratio]);
-    }
-  }
-  const text =
-    `A client puts ${rate(QUIET.rate)} values a second over ${QUIET.connections} connections. ` +
-    `Another one sends puts over ${FLOOD_CONNECTIONS} connections as fast as it can and never ` +
-    "waits when it's rejected. Its limit applies on each of the three nodes. " +
-    `Medians of ${context.sizes.putRounds} rounds, alone and beside it.`;
-  const head = ["limit, puts/s", "latency of the first", "alone, ms", "beside, ms", "ratio"];
-  return { text: `${text}\n\n${table(head, rows)}`, measurements: [] };
+  await buildGoClient(context);
+  const { path, password } = await writePolicies(context.directory);
+  const measure = (running: RunningSystem) => measureSystem(context, running, password);
+  const env = { KVCLUSTER_AUTH_POLICIES_FILE: path };
+  const ours = await withSystem({ ...context, env }, "kvcluster", measure);
+  const etcd = context.etcd === null ? [] : await withSystem(context, "etcd", measure);
+  const rows = FLOODS.map((kind, row) => [
+    kind,
+    ...(ours[row] ?? []).map((cell, column) => `${cell} (${etcd[row]?.[column] ?? "–"})`),
+  ]);
+  const head = ["Flood of", "p99 beside it, × alone", "p99 alone, ms", "p99 beside it, ms"];
+  const about =
+    "A quiet user puts and gets a key in turn, with pauses of 10 ms. Another user keeps " +
+    `${FLOOD_IN_FLIGHT} requests in flight at the same member, the leader: puts, lists of 500 ` +
+    "keys, watches that replay 100 revisions, or logins. Its generator has the lowest priority. " +
+    `No limits are configured. Medians of ${context.sizes.rounds} rounds; etcd is in parentheses.`;
+  const cells = table([...head, "Failed requests", "The flood's requests a second"], rows);
+  return { text: `${about}\n\n${cells}`, measurements: [] };
 }
 
 export const floodPart: Part = { name: "flood", title: "A client beside a flood", run };

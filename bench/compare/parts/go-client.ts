@@ -43,7 +43,7 @@ type BuildDirectory = Pick<BenchContext, "directory">;
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
 const LOAD_MS_MAX = 120_000;
 
-function programOf({ directory }: BuildDirectory): string {
+export function programOf({ directory }: BuildDirectory): string {
   return join(directory, "go-client");
 }
 

@@ -106,12 +106,14 @@ export function createTokenAuthorizer(options: {
       const outcome = await options.logIn(request, address);
       return "token" in outcome ? outcome : fail(outcome);
     },
+    version: () => verifier.rules,
+    hasVerb: ({ grants }, verb) => grants.some(({ verbs }) => verb === null || verbs.has(verb)),
     hasUser: (name) => verifier.rules.policies.users.has(name),
     prefixesOf: ({ grants }, verb) =>
       grants.filter(({ verbs }) => verbs.has(verb)).map(({ start }) => start),
     authorizeVerb(identity, verb) {
       if (verb === "admin") this.authorize(identity, [{ verb, ranges: [] }]);
-      else if (!identity.grants.some(({ verbs }) => verbs.has(verb))) {
+      else if (!this.hasVerb(identity, verb)) {
         forbid(identity, verb, `needs "${verb}"`);
       }
     },

@@ -342,6 +342,7 @@ export async function recorded<T>(audit: Audit, actor: Actor, about: Recorded<T>
     return result;
   } catch (error) {
     audit.record(actor, { ...entry, outcome: codeOf(error) || "INTERNAL" });
+    if (error instanceof Error) recordedErrors.add(error);
     throw error;
   }
 }
@@ -351,14 +352,27 @@ export interface Rejection extends Omit<AuditEntry, "outcome"> {
   readonly error: unknown;
 }
 
-/** Records a rejection and rethrows its error. */
-export function reject(
+/** Records a rejection, unless its error already has an entry. */
+export function recordRejection(
   audit: Audit | null,
   requester: Requester,
   { error, ...entry }: Rejection,
-): never {
-  if (error instanceof ApiError) {
-    audit?.reject(actorOf(requester), { ...entry, outcome: error.code });
-  }
-  throw error;
+): void {
+  if (audit === null || !(error instanceof ApiError) || isRecorded(error)) return;
+  recordedErrors.add(error);
+  audit.reject(actorOf(requester), { ...entry, outcome: error.code });
+}
+
+/** Records a rejection and rethrows its error. */
+export function reject(audit: Audit | null, requester: Requester, rejection: Rejection): never {
+  recordRejection(audit, requester, rejection);
+  throw rejection.error;
+}
+
+const recordedErrors = new WeakSet<Error>();
+
+/** Whether an error, or the one that it was converted from, already has an entry. */
+function isRecorded(error: Error): boolean {
+  const { cause } = error;
+  return recordedErrors.has(error) || (cause instanceof Error && recordedErrors.has(cause));
 }

@@ -92,6 +92,10 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError TOKEN_INVALID if the user or its password has been removed
    */
   resume(identity: I): I;
+  /** Returns another value whenever keys or policies have changed. */
+  version(): unknown;
+  /** Whether an identity has `verb` on at least one key; null: any verb. */
+  hasVerb(identity: I, verb: Verb | null): boolean;
   /** For the audit log. A response must never depend on it. */
   hasUser(name: string): boolean;
   /** The prefixes on which an identity has `verb`, in any order. They may overlap. */

@@ -27,6 +27,7 @@ import {
   type Recorded,
   readsRecorded,
   recorded,
+  recordRejection,
   reject,
 } from "./audit.ts";
 import type {
@@ -58,6 +59,8 @@ export interface Caller {
   readonly deadlineMs: number;
   /** The client's connection, for the audit log. */
   readonly peer?: Peer | undefined;
+  /** The client's call, which checks the granted permissions again while it sends a response. */
+  readonly call?: { granted(permissions: readonly Permission[]): void };
   /** Set for a write that must take effect only once, even if it's retried. */
   readonly idempotency?: IdempotentRequest;
 }
@@ -135,26 +138,28 @@ export class Gate {
     this.#audit = audit;
   }
 
-  /**
-   * Verifies a bearer token. APIs call this before they read the body of a request.
-   *
-   * @param authorization the `Authorization` header; undefined if there is none
-   * @param verb a verb that the token must grant on at least one key; null if it isn't known yet
-   * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID, FORBIDDEN
-   */
-  authenticate(authorization: string | undefined, verb: Verb | null, peer?: Peer): Identity {
-    const identity = this.#identify(authorization, peer);
-    if (verb !== null) this.authorizeVerb({ identity, peer }, verb);
-    return identity;
+  /** Changes whenever keys or policies do. */
+  get version(): unknown {
+    return this.#authorizer.version();
   }
 
-  #identify(authorization: string | undefined, peer: Peer | undefined): Identity {
+  /**
+   * Verifies a bearer token.
+   * @param authorization the `Authorization` header; undefined if there is none
+   * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
+   */
+  authenticate(authorization: string | undefined, peer?: Peer): Identity {
     try {
       return this.#authorizer.authenticate(authorization);
     } catch (error) {
       const entry = { action: "authenticate", about: {}, error };
       return reject(this.#audit, { identity: null, peer }, entry);
     }
+  }
+
+  /** Whether an identity has `verb` on at least one key; null: any verb. It isn't audited. */
+  hasVerb(identity: Identity, verb: Verb | null): boolean {
+    return this.#authorizer.hasVerb(identity, verb);
   }
 
   /**
@@ -196,7 +201,7 @@ export class Gate {
     try {
       const response = await this.#authorizer.logIn(request, address);
       const identity = this.#authorizer.authenticate(`Bearer ${response.token}`);
-      this.#clients.leave(this.#clients.enter(identity), 0);
+      this.#clients.leave(this.#clients.enter(identity, false), false);
       this.#audit?.record({ identity, address }, { action: "login", about: {}, outcome: "OK" });
       return { ...response, identity };
     } catch (error) {
@@ -290,7 +295,7 @@ export class Gate {
    * @throws ApiError FORBIDDEN, INVALID_PARAMETER
    */
   accessRules(caller: Caller, filter: RulesFilter): Omit<AccessRules, "quotas"> {
-    this.#check(caller, ADMIN_PERMISSIONS);
+    this.check(caller, ADMIN_PERMISSIONS);
     return this.#authorizer.rules(filter);
   }
 
@@ -299,7 +304,7 @@ export class Gate {
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN
    */
   nodeForAdmin(caller: Caller): AdminPort {
-    if (!this.#forwardedAdmins.has(caller)) this.#check(caller, ADMIN_PERMISSIONS);
+    if (!this.#forwardedAdmins.has(caller)) this.check(caller, ADMIN_PERMISSIONS);
     return this.#audited(caller);
   }
 
@@ -373,7 +378,7 @@ export class Gate {
     permissions: readonly Permission[],
     span: "read" | "atomicRead" | "splitWrite" = "read",
   ): ReplicaPort {
-    this.#check(caller, permissions);
+    this.check(caller, permissions);
     const [reads, access] =
       span === "splitWrite" ? (["read", span] as const) : ([span, "write"] as const);
     const replica = permissions.every(isRead)
@@ -399,7 +404,7 @@ export class Gate {
    * @throws ApiError UNAUTHENTICATED, FORBIDDEN, or as `requireServing`
    */
   reauthorize(caller: Caller, permissions: readonly Permission[]): ReplicaPort {
-    this.#check(caller, permissions);
+    this.check(caller, permissions);
     return this.#routed(permissions, "read", null) ?? this.#localReader();
   }
 
@@ -424,9 +429,9 @@ export class Gate {
 
   /** Records that a caller may not use a lease, and returns the error. It names no key. */
   denyLease(caller: Caller, lease: bigint, detail: string): ApiError {
-    const entry = { action: "write", about: { lease: `${lease}` }, outcome: "FORBIDDEN" };
-    this.#audit?.reject(actorOf(caller), entry);
-    return new ApiError("FORBIDDEN", `This token can't use lease ${lease}: ${detail}.`);
+    const error = new ApiError("FORBIDDEN", `This token can't use lease ${lease}: ${detail}.`);
+    recordRejection(this.#audit, caller, { action: "write", about: { lease: `${lease}` }, error });
+    return error;
   }
 
   /** The prefixes on which the caller has `verb`, in any order. They may overlap. */
@@ -439,7 +444,8 @@ export class Gate {
     return identity !== null && this.#authorizer.allows(identity, permission);
   }
 
-  #check(caller: Caller, permissions: readonly Permission[]): void {
+  /** Checks permissions, and audits a denial. @throws ApiError UNAUTHENTICATED, FORBIDDEN */
+  check(caller: Caller, permissions: readonly Permission[]): void {
     const { identity } = caller;
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
     if (permissions.length === 0)
@@ -450,6 +456,7 @@ export class Gate {
       const action = [...new Set(permissions.map(({ verb }) => verb))].join("+");
       reject(this.#audit, caller, { action, about: describePermissions(permissions), error });
     }
+    caller.call?.granted(permissions);
   }
 
   /** null if this node doesn't route. */

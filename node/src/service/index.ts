@@ -11,6 +11,13 @@ export type { BackupPort } from "./admin/continuous-backup.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { type ShardingStats, shardingStats } from "./admin/sharding.ts";
+export {
+  type Access,
+  type AdmittedCall,
+  type CallSource,
+  type MethodRules,
+  NO_METHOD,
+} from "./admission.ts";
 export { ApiError, codeOf, toApiError } from "./api-error.ts";
 export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
 export type {
@@ -40,7 +47,6 @@ export type { LazyResult, OperationResult } from "./kv/transaction-results.ts";
 export type { TransactionResult } from "./kv/transactions.ts";
 export { batchTooLarge } from "./kv/writes.ts";
 export { type Holder, ifCreatedAt, type Waiter } from "./lease/locks.ts";
-export type { ClientUsage } from "./limits/clients.ts";
 export { type ApiLog, LineLimit, limitErrorLines } from "./limits/logging-rate.ts";
 export { MemoryBudget, type MemoryClient, type MemoryUsage } from "./limits/memory-budget.ts";
 export { Scheduler, TaskQueue } from "./limits/scheduler.ts";

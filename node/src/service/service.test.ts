@@ -116,7 +116,7 @@ test("a token that practically never ends says so with the last date there is", 
   const { gate } = api.setup.service;
   // What `exp` can be at most.
   const endless = { notAfterMs: Number.MAX_SAFE_INTEGER };
-  const identity = Object.assign({}, gate.authenticate(api.bearer(), null), endless);
+  const identity = Object.assign({}, gate.authenticate(api.bearer()), endless);
   const { expiresAt } = gate.accessOf({ identity, deadlineMs: 1000 });
   assert.equal(expiresAt, "9999-12-31T00:00:00.000Z");
 });

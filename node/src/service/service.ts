@@ -17,6 +17,7 @@ import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries
 import { type PortCertificates, Security } from "./admin/security.ts";
 import { ShardForwarding } from "./admin/shard-forwarding.ts";
 import { Sharding } from "./admin/sharding.ts";
+import { Admission } from "./admission.ts";
 import type { Audit } from "./audit.ts";
 import type { Authorizer } from "./authorization.ts";
 import { Gate, type ShardAccess } from "./gate.ts";
@@ -27,6 +28,7 @@ import { Transactions } from "./kv/transactions.ts";
 import { Leases } from "./lease/leases.ts";
 import { Locks } from "./lease/locks.ts";
 import { Clients, type ClientsPorts } from "./limits/clients.ts";
+import { FairShares } from "./limits/fair-shares.ts";
 import { MemoryBudget } from "./limits/memory-budget.ts";
 import { Quotas } from "./limits/quotas.ts";
 import { Scheduler } from "./limits/scheduler.ts";
@@ -82,21 +84,14 @@ const noUsage: UsageMeter = { countUsage: () => undefined, usage: [] };
  * `ReplicaError`. An API converts both with `toApiError`.
  */
 export class Service {
-  /** Authentication, and the calls that need only a valid token. It exposes no port. */
+  /** Every call of every API begins here. */
+  readonly admission: Admission;
+  /** The calls that need only a valid token. It exposes no port. */
   readonly gate: Pick<
     Gate,
-    | "authenticate"
-    | "authenticateCertificate"
-    | "logIn"
-    | "resume"
-    | "authorizeVerb"
-    | "accessOf"
-    | "accessRules"
-    | "isSharded"
-    | "positionFor"
-    | "newestPositionFor"
+    "authenticate" | "accessOf" | "accessRules" | "isSharded" | "positionFor" | "newestPositionFor"
   >;
-  /** Admission and per-client limits. An API admits each request here after authenticating it. */
+  /** What each client uses, for the metrics. */
   readonly clients: Clients;
   readonly quotas: Quotas;
   readonly keys: Keys;
@@ -130,10 +125,13 @@ export class Service {
     const tasks = this.scheduler.reads;
     const { requestsInFlightMax } = limits;
     const nowMs = (): number => performance.now();
-    this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
+    const shares = new FairShares(nowMs);
+    this.clients = new Clients({ requestsInFlightMax, shares, nowMs, log: ports.log });
     const audit = ports.audit ?? null;
     const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients, shards });
     this.gate = gate;
+    const admitting = { gate, shares, audit, clients: this.clients, memory: this.memory };
+    this.admission = new Admission(admitting);
     this.quotas = new Quotas(ports.usage ?? noUsage);
     const writer = new IdempotentWriter(sealer, tasks, this.quotas);
     this.leases = new Leases(gate, {

@@ -30,7 +30,6 @@ import {
   type Call,
   callerOf,
   ETCD_VERSION,
-  etcdError,
   etcdErrors,
   hasLeft,
   type Method,
@@ -105,6 +104,10 @@ async function hashKeys({ revision }: HashKVRequest, call: Call): Promise<HashKV
   };
 }
 
+function loginFailed(cause?: ApiError): ApiError {
+  return new ApiError("LOGIN_FAILED", "The name or the token is wrong.", { cause });
+}
+
 /** A JWT starts with `{"` in base64. */
 const JWT_FORM = /^eyJ[\w-]+\.[\w-]+\.[\w-]+$/;
 
@@ -123,50 +126,63 @@ async function authenticate(
   const { name, password } = request;
   const token = password.slice(password.lastIndexOf(":") + 1);
   if (!JWT_FORM.test(token)) {
-    const login = await gate.logIn(request, call.peer);
-    call.loggedIn(login.token, login.identity);
+    const login = await call.admitted.logIn(request);
     return { header: toHeader(gate.positionFor(login)), token: login.token };
   }
   let identity: Identity;
   try {
-    identity = gate.authenticate(`Bearer ${token}`, null, call.peer);
+    identity = gate.authenticate(`Bearer ${token}`, call.peer);
   } catch (error) {
-    throw error instanceof ApiError ? etcdError(etcdErrors.authFailed) : error;
+    throw error instanceof ApiError ? loginFailed(error) : error;
   }
-  if (`${name}:${password}` !== `${identity.subject}:${token}`) {
-    throw etcdError(etcdErrors.authFailed);
-  }
+  if (`${name}:${password}` !== `${identity.subject}:${token}`) throw loginFailed();
   return { header: toHeader(gate.positionFor({ identity })), token };
 }
 
+const forClients = { access: "token", holds: "keys" } as const;
+const forAdmins = { access: "admin", holds: "keys" } as const;
+
 export const clusterMethods: Readonly<Record<string, Method>> = {
-  "/etcdserverpb.Maintenance/Status": unary([StatusRequest, StatusResponse], status),
-  "/etcdserverpb.Maintenance/Alarm": unary([AlarmRequest, AlarmResponse], (_, call) => ({
-    header: headerOf(call),
-    alarms: [],
-  })),
+  "/etcdserverpb.Maintenance/Status": unary([StatusRequest, StatusResponse], status, forClients),
+  "/etcdserverpb.Maintenance/Alarm": unary(
+    [AlarmRequest, AlarmResponse],
+    (_, call) => ({
+      header: headerOf(call),
+      alarms: [],
+    }),
+    forClients,
+  ),
   // RocksDB merges its files by itself.
   "/etcdserverpb.Maintenance/Defragment": unary(
     [DefragmentRequest, DefragmentResponse],
     (_, call) => ({ header: headerOf(call) }),
+    forClients,
   ),
-  "/etcdserverpb.Maintenance/Hash": unary([HashRequest, HashResponse], hash),
-  "/etcdserverpb.Maintenance/HashKV": unary([HashKVRequest, HashKVResponse], hashKeys),
+  "/etcdserverpb.Maintenance/Hash": unary([HashRequest, HashResponse], hash, forAdmins),
+  "/etcdserverpb.Maintenance/HashKV": unary([HashKVRequest, HashKVResponse], hashKeys, forAdmins),
   "/etcdserverpb.Maintenance/MoveLeader": unary(
     [MoveLeaderRequest, MoveLeaderResponse],
     moveLeader,
-    { mutates: true },
+    { ...forAdmins, mutates: true },
   ),
-  "/etcdserverpb.Cluster/MemberList": unary([MemberListRequest, MemberListResponse], listMembers),
-  "/etcdserverpb.Auth/AuthStatus": unary([AuthStatusRequest, AuthStatusResponse], (_, call) => ({
-    header: headerOf(call),
-    enabled: true,
-    authRevision: 1n,
-  })),
+  "/etcdserverpb.Cluster/MemberList": unary(
+    [MemberListRequest, MemberListResponse],
+    listMembers,
+    forClients,
+  ),
+  "/etcdserverpb.Auth/AuthStatus": unary(
+    [AuthStatusRequest, AuthStatusResponse],
+    (_, call) => ({
+      header: headerOf(call),
+      enabled: true,
+      authRevision: 1n,
+    }),
+    forClients,
+  ),
   "/etcdserverpb.Auth/Authenticate": unary(
     [AuthenticateRequest, AuthenticateResponse],
     authenticate,
-    { isPublic: true },
+    { access: "public", holds: "credentials", isLogin: true },
   ),
   "/grpc.health.v1.Health/Check": unary(
     [HealthCheckRequest, HealthCheckResponse],
@@ -176,6 +192,6 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
           ? Serving.SERVING
           : Serving.NOT_SERVING,
     }),
-    { isPublic: true },
+    { access: "public", holds: "keys" },
   ),
 };

@@ -76,6 +76,13 @@ async function progress(_: object, call: Call): Promise<ImportProgress> {
 }
 
 export const importMethods: Methods = {
-  "/kvclusterpb.Import/Apply": unary([ImportRequest, Empty], apply, { mutates: true }),
-  "/kvclusterpb.Import/Progress": unary([Empty, ImportProgress], progress),
+  "/kvclusterpb.Import/Apply": unary([ImportRequest, Empty], apply, {
+    access: "admin",
+    holds: "values",
+    mutates: true,
+  }),
+  "/kvclusterpb.Import/Progress": unary([Empty, ImportProgress], progress, {
+    access: "admin",
+    holds: "keys",
+  }),
 };

@@ -180,22 +180,26 @@ async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesRespo
   return { header: toHeader(positionOf(call)), leases };
 }
 
-const mutates = { mutates: true };
+const writes = { access: "write", holds: "keys", mutates: true } as const;
+const reads = { access: "token", holds: "keys" } as const;
 
 export const leaseMethods: Readonly<Record<string, Method>> = {
-  "/etcdserverpb.Lease/LeaseGrant": unary([LeaseGrantRequest, LeaseGrantResponse], grant, mutates),
+  "/etcdserverpb.Lease/LeaseGrant": unary([LeaseGrantRequest, LeaseGrantResponse], grant, writes),
   "/etcdserverpb.Lease/LeaseRevoke": unary(
     [LeaseRevokeRequest, LeaseRevokeResponse],
     revoke,
-    mutates,
+    writes,
   ),
   "/etcdserverpb.Lease/LeaseKeepAlive": streaming(
     [LeaseKeepAliveRequest, LeaseKeepAliveResponse],
     keepAlive,
+    // As in etcd, a client that may not write is told that its leases are gone.
+    { ...reads, streams: "both", isOpenEnded: true },
   ),
   "/etcdserverpb.Lease/LeaseTimeToLive": unary(
     [LeaseTimeToLiveRequest, LeaseTimeToLiveResponse],
     timeToLive,
+    reads,
   ),
-  "/etcdserverpb.Lease/LeaseLeases": unary([LeaseLeasesRequest, LeaseLeasesResponse], list),
+  "/etcdserverpb.Lease/LeaseLeases": unary([LeaseLeasesRequest, LeaseLeasesResponse], list, reads),
 };

@@ -109,23 +109,26 @@ async function observe(
   call: Call,
 ): Promise<void> {
   for await (const { name } of requests) {
-    for await (const leader of call.service.locks.observe(waiterOf(call), name)) {
-      await send(toLeader(leader, call));
-    }
+    await call.service.locks.observe(waiterOf(call), name, (leader) =>
+      send(toLeader(leader, call)),
+    );
   }
 }
 
+const reads = { access: "read", holds: "keys" } as const;
+const writes = { access: "write", holds: "values", mutates: true } as const;
 /** These calls wait in the queue without a deadline. */
-const waits = { mutates: true, isStream: true };
-const mutates = { mutates: true };
+const waits = { ...writes, isOpenEnded: true };
 
 export const lockMethods: Readonly<Record<string, Method>> = {
   "/v3lockpb.Lock/Lock": unary([LockRequest, LockResponse], lock, waits),
-  "/v3lockpb.Lock/Unlock": unary([UnlockRequest, UnlockResponse], unlock, mutates),
+  "/v3lockpb.Lock/Unlock": unary([UnlockRequest, UnlockResponse], unlock, writes),
   "/v3electionpb.Election/Campaign": unary([CampaignRequest, CampaignResponse], campaign, waits),
-  "/v3electionpb.Election/Leader": unary([LeaderRequest, LeaderResponse], findLeader),
+  "/v3electionpb.Election/Leader": unary([LeaderRequest, LeaderResponse], findLeader, reads),
   "/v3electionpb.Election/Observe": streaming([LeaderRequest, LeaderResponse], observe, {
+    ...reads,
     streams: "responses",
+    isOpenEnded: true,
   }),
   "/v3electionpb.Election/Proclaim": unary(
     [ProclaimRequest, ProclaimResponse],
@@ -137,7 +140,7 @@ export const lockMethods: Readonly<Record<string, Method>> = {
       if (!succeeded) throw new GrpcError(statusCodes.unknown, "election: not leader");
       return { header };
     },
-    mutates,
+    writes,
   ),
   "/v3electionpb.Election/Resign": unary(
     [ResignRequest, ResignResponse],
@@ -148,6 +151,6 @@ export const lockMethods: Readonly<Record<string, Method>> = {
       const { header } = await asLeader(leader, remove, call);
       return { header };
     },
-    mutates,
+    writes,
   ),
 };

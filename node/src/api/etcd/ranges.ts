@@ -160,29 +160,36 @@ async function streamRange(
         (sum, { key, valueBytes }) => sum + key.length + valueBytes + KEY_OVERHEAD_BYTES,
         0,
       );
-      call.hold(bytes);
+      call.admitted.holdResponse(bytes);
       return { kvs: keys.map((key) => toKeyValue(key, query.keysOnly)), bytes };
     });
-    let last: { readonly kvs: RangeResponse["kvs"]; readonly bytes: number } | null = null;
+    type Page = { kvs: RangeResponse["kvs"]; readonly bytes: number };
+    // From here on, the page exists only as the encoded message, which `send` accounts for.
+    const sendPage = (page: Page, rest: Omit<RangeResponse, "kvs">): Promise<void> => {
+      const { kvs } = page;
+      page.kvs = [];
+      call.admitted.releaseResponse(page.bytes);
+      return send({ rangeResponse: { ...rest, kvs } });
+    };
+    let last: Page | null = null;
     for await (const page of pages) {
       if (call.client.destroyed) throw hasLeft();
-      if (last !== null) {
-        await send({ rangeResponse: { ...nothing, kvs: last.kvs } });
-        call.release(last.bytes);
-      }
+      if (last !== null) await sendPage(last, nothing);
       last = page;
     }
-    const kvs = last?.kvs ?? [];
-    await send({ rangeResponse: { ...totalsOf(selection), header: await header(), kvs } });
+    const totals = { ...totalsOf(selection), header: await header() };
+    await sendPage(last ?? { kvs: [], bytes: 0 }, totals);
     return;
   }
 }
 
+const reads = { access: "read", holds: "values" } as const;
+
 export const rangeMethods: Readonly<Record<string, Method>> = {
-  "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], range),
+  "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], range, reads),
   // It ends by itself, unless its client doesn't read.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {
-    isStream: false,
+    ...reads,
     streams: "responses",
   }),
 };

@@ -304,15 +304,22 @@ async function compact({ revision }: CompactionRequest, call: Call): Promise<Com
   return { header: toHeader(position, result.revision) };
 }
 
-const mutates = { mutates: true };
+const writes = { access: "write", holds: "values", mutates: true } as const;
 
 export const transactionMethods: Readonly<Record<string, Method>> = {
-  "/etcdserverpb.KV/Txn": unary([TxnRequest, TxnResponse], transact, mutates),
-  "/etcdserverpb.KV/Put": unary([PutRequest, PutResponse], put, mutates),
+  "/etcdserverpb.KV/Txn": unary([TxnRequest, TxnResponse], transact, {
+    ...writes,
+    access: "readOrWrite",
+  }),
+  "/etcdserverpb.KV/Put": unary([PutRequest, PutResponse], put, writes),
   "/etcdserverpb.KV/DeleteRange": unary(
     [DeleteRangeRequest, DeleteRangeResponse],
     deleteRange,
-    mutates,
+    writes,
   ),
-  "/etcdserverpb.KV/Compact": unary([CompactionRequest, CompactionResponse], compact, mutates),
+  "/etcdserverpb.KV/Compact": unary([CompactionRequest, CompactionResponse], compact, {
+    access: "admin",
+    holds: "keys",
+    mutates: true,
+  }),
 };

@@ -115,8 +115,6 @@ function onlyOf(filters: readonly Filter[]): Change["type"] | "none" | null {
   return noDeletes ? "put" : null;
 }
 
-type Send = (response: WatchResponse) => Promise<void>;
-
 /** Encodes the responses of a watch with `fragment`. There's one for each watch, so it's small. */
 class Encoder implements WatchEncoder<Event> {
   protected readonly owner: WatchCall;
@@ -175,7 +173,6 @@ class WholeRevisionEncoder extends Encoder {
 /** One call of Watch. */
 class WatchCall {
   static #readAheadOfNode = 0;
-  readonly #send: Send;
   readonly #call: Call;
   readonly #stream: WatchStream;
   readonly #watches = new Map<bigint, Watch>();
@@ -186,14 +183,13 @@ class WatchCall {
   #hasAllRequests = false;
   #nextId = 0n;
 
-  constructor(send: Send, call: Call) {
-    this.#send = send;
+  constructor(call: Call) {
     this.#call = call;
     this.#stream = call.service.watches.stream({
       connection: call.client,
-      owner: call.owner,
+      owner: call.admitted.owner,
       authenticate: () => callerOf(call),
-      reauthenticateMs: 0,
+      nextResponse: (bytes) => call.admitted.nextResponse(bytes),
     });
   }
 
@@ -348,7 +344,7 @@ class WatchCall {
     const meter = client.createMeter();
     await meter.add(head);
     let bytesLeft = 0;
-    await source.read((events) => {
+    await source.read("measure", (events) => {
       const part = encode(events);
       bytesLeft += part.length;
       if (head.length + bytesLeft <= MESSAGE_BYTES_MAX) return meter.add(part);
@@ -358,7 +354,7 @@ class WatchCall {
     client.beginMessage(head.length + bytesLeft, meter.total());
     try {
       await client.write(head);
-      await source.read((events) => {
+      await source.read("send", (events) => {
         const part = encode(events);
         bytesLeft -= part.length;
         return client.write(part);
@@ -373,12 +369,13 @@ class WatchCall {
 
   /** @param revision for the header. null: this node's revision */
   respond(id: bigint, revision: number | null, fields: Partial<WatchResponse>): Promise<void> {
-    return this.#send(this.#responseOf(id, revision, fields));
+    const message = WatchResponse.encode(this.#responseOf(id, revision, fields));
+    return this.#call.client.send(message) ?? Promise.resolve();
   }
 
   /** The header's revision never decreases within a stream. */
   #responseOf(watchId: bigint, revision: number | null, fields: Partial<WatchResponse>) {
-    const position = this.#call.service.gate.positionFor(callerOf(this.#call));
+    const position = this.#call.service.gate.positionFor(this.#call.admitted);
     const reported = this.#stream.report(revision ?? position.revision);
     const header = toHeader({ ...position, revision: reported });
     return { ...emptyResponse, header, watchId, ...fields };
@@ -386,7 +383,11 @@ class WatchCall {
 }
 
 export const watchMethods: Methods = {
-  "/etcdserverpb.Watch/Watch": streaming([WatchRequest, WatchResponse], (requests, send, call) =>
-    new WatchCall(send, call).serve(requests),
+  "/etcdserverpb.Watch/Watch": streaming(
+    [WatchRequest, WatchResponse],
+    // The watch stream paces and authorizes its events itself, because it must keep their order.
+    (requests, _send, call) => new WatchCall(call).serve(requests),
+    // As in etcd, a missing permission cancels a watch, not its stream.
+    { access: "token", holds: "keys", streams: "both", isOpenEnded: true },
   ),
 };

@@ -1,58 +1,8 @@
-/** The messages of one call on its stream, and the memory that open streams take. */
-import type { MemoryBudget, MemoryClient, TaskQueue } from "../../service/index.ts";
+/** The messages of one call on its stream. It reports all of them to the admission path. */
+import { type AdmittedCall, ApiError, type TaskQueue } from "../../service/index.ts";
 import { type Client, hasLeft, type Messages, type Meter, statusCodes } from "../rpc/index.ts";
 import { type DelimitedReader, MessageReader, prefixOf } from "./framing.ts";
-import {
-  encodeHeaders,
-  type RequestHeaders,
-  type ServerStream,
-  type StreamListener,
-} from "./http2/index.ts";
-
-/** Memory of an open stream without its headers, as measured for an idle watch stream. */
-export const STREAM_BYTES: number = 8 * 1024;
-
-interface Stream {
-  readonly owner: MemoryClient;
-  streamBytes: number;
-  destroy(): unknown;
-}
-
-/**
- * Charges streams to the memory budget until they close, which can be long after their response.
- */
-export class OpenStreams {
-  readonly #budget: MemoryBudget;
-  /** The oldest comes first. */
-  readonly #anonymous = new Set<Stream>();
-
-  constructor(budget: MemoryBudget) {
-    this.#budget = budget;
-  }
-
-  /** Returns false if the client has used up its share. */
-  open(stream: Stream, headers: RequestHeaders): boolean {
-    let bytes = STREAM_BYTES;
-    for (const value of headers.values()) bytes += value.length;
-    while (!this.#budget.streams.tryReserve(stream.owner, bytes)) {
-      // Unauthenticated clients can't be distinguished. A login is brief, so the oldest is closed.
-      const [oldest] = this.#anonymous;
-      if (stream.owner !== null || oldest === undefined) return false;
-      this.close(oldest);
-      oldest.destroy();
-    }
-    stream.streamBytes = bytes;
-    if (stream.owner === null) this.#anonymous.add(stream);
-    return true;
-  }
-
-  /** Only the first call has an effect. */
-  close(stream: Stream): void {
-    this.#budget.streams.release(stream.owner, stream.streamBytes);
-    stream.streamBytes = 0;
-    if (stream.owner === null) this.#anonymous.delete(stream);
-  }
-}
+import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
 
 const responseFields = { ":status": "200", "content-type": "application/grpc" };
 const responseHeaders = encodeHeaders(responseFields);
@@ -70,7 +20,11 @@ function percentEncode(text: string): string {
 export interface Intake {
   readonly messageBytesMax: number;
   /** A message counts from its arrival until the next one is read, or the call is released. */
-  readonly budget: MemoryBudget;
+  readonly admitted: AdmittedCall;
+  /** Time limit for receiving a message. */
+  readonly bodyMs: number;
+  /** Whether the client may take any time to begin a message. */
+  readonly mayBeSilent: boolean;
 }
 
 type Transport = Pick<ServerStream, "isFull" | "requestMore" | "abort">;
@@ -78,17 +32,11 @@ type Transport = Pick<ServerStream, "isFull" | "requestMore" | "abort">;
 /** The flow control and the memory of a call. gRPC and the JSON gateway each add their format. */
 export abstract class CallStream implements StreamListener, Messages, Client {
   destroyed = false;
-  /** Bytes of the messages that were read and sent. */
-  bytes = 0;
-  /** The client that its memory is charged to. Set by the server before any message arrives. */
-  owner: MemoryClient = null;
-  /** Reserved for the open stream itself. Set by `OpenStreams`. */
-  streamBytes = 0;
   readonly #stream: Transport;
-  readonly #budget: MemoryBudget;
+  readonly #intake: Intake;
   readonly #reader: DelimitedReader;
-  readonly #onClosed: () => void;
-  #heldBytes = 0;
+  /** How long the current read has waited for the client. */
+  #receivingMs = 0;
   /** Why no more can be read. */
   #failure: unknown = null;
   #isRequestComplete = false;
@@ -99,19 +47,19 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   #draining: PromiseWithResolvers<void> | null = null;
   #leaving: PromiseWithResolvers<void> | null = null;
 
-  constructor(
-    stream: Transport,
-    { reader, budget }: { readonly reader: DelimitedReader; readonly budget: MemoryBudget },
-    onClosed: () => void,
-  ) {
-    this.#onClosed = onClosed;
+  constructor(stream: Transport, reader: DelimitedReader, intake: Intake) {
     this.#stream = stream;
-    this.#budget = budget;
+    this.#intake = intake;
     this.#reader = reader;
   }
 
+  get admitted(): AdmittedCall {
+    return this.#intake.admitted;
+  }
+
   read(): Promise<Uint8Array | null> {
-    this.#keepOnly(this.#reader.pendingBytes);
+    this.admitted.keepRequest(this.#reader.pendingBytes);
+    this.#receivingMs = 0;
     const reading = Promise.withResolvers<Uint8Array | null>();
     this.#reading = reading;
     this.#deliver();
@@ -143,15 +91,13 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   /** Counts bytes of the current request against the budget. @throws ApiError OVERLOADED */
   protected hold(bytes: number): void {
     if (this.#isReleased) throw hasLeft();
-    this.#budget.uploads.reserve(this.owner, bytes, this.#heldBytes);
-    this.#heldBytes += bytes;
+    this.admitted.holdRequest(bytes);
   }
 
-  /** Frees the memory of the requests. Whatever the client still sends is dropped. */
+  /** Drops the requests that weren't read. Whatever the client still sends is dropped. */
   release(): void {
     this.#isReleased = true;
     this.#reader.clear();
-    this.#keepOnly(0);
     this.#deliver();
   }
 
@@ -189,6 +135,18 @@ export abstract class CallStream implements StreamListener, Messages, Client {
     this.#deliver();
   }
 
+  tick(elapsedMs: number): void {
+    const { bodyMs, mayBeSilent } = this.#intake;
+    if (this.#reading === null || (mayBeSilent && this.#reader.pendingBytes === 0)) return;
+    // Compared before it's raised, because only a part of the first interval has passed.
+    if (this.#receivingMs < bodyMs) this.#receivingMs += elapsedMs;
+    else {
+      const why = `a request took more than ${bodyMs} ms to arrive (timeouts.bodyMs)`;
+      this.#failure ??= new ApiError("REQUEST_TIMEOUT", why);
+      this.#deliver();
+    }
+  }
+
   drained(): void {
     this.#draining?.resolve();
     this.#draining = null;
@@ -196,7 +154,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
 
   closed(): void {
     this.destroyed = true;
-    this.#onClosed();
+    this.admitted.close();
     this.#deliver();
     this.drained();
     this.#leaving?.resolve();
@@ -213,18 +171,17 @@ export abstract class CallStream implements StreamListener, Messages, Client {
         this.#stream.requestMore();
         return;
       }
-      this.bytes += message?.length ?? 0;
-      reading.resolve(message);
+      const turn = message === null ? undefined : this.admitted.nextRequest(message.length);
+      reading.resolve(turn === undefined ? message : turn.then(() => this.#unlessLeft(message)));
     } catch (error) {
       reading.reject(error);
     }
     this.#reading = null;
   }
 
-  #keepOnly(bytes: number): void {
-    if (bytes === this.#heldBytes) return;
-    this.#budget.uploads.release(this.owner, this.#heldBytes - bytes);
-    this.#heldBytes = bytes;
+  #unlessLeft(message: Uint8Array | null): Uint8Array | null {
+    if (this.destroyed || this.#isEnded) throw hasLeft();
+    return message;
   }
 }
 
@@ -235,13 +192,10 @@ export class GrpcCall extends CallStream {
   readonly #tasks: TaskQueue;
   #hasResponded = false;
 
-  constructor(
-    stream: ServerStream,
-    { messageBytesMax, budget, tasks }: Intake & { readonly tasks: TaskQueue },
-    onClosed: () => void,
-  ) {
-    const reader = new MessageReader(messageBytesMax, stream.headers.get("grpc-encoding"));
-    super(stream, { reader, budget }, onClosed);
+  /** @param tasks decompresses requests */
+  constructor(stream: ServerStream, intake: Intake, tasks: TaskQueue) {
+    const reader = new MessageReader(intake.messageBytesMax, stream.headers.get("grpc-encoding"));
+    super(stream, reader, intake);
     this.#stream = stream;
     this.#reader = reader;
     this.#tasks = tasks;
@@ -265,7 +219,7 @@ export class GrpcCall extends CallStream {
       if (this.destroyed) throw hasLeft();
       const plain = this.#reader.decompress(message);
       this.hold(plain.length);
-      this.bytes += plain.length - message.length;
+      this.admitted.count(Math.max(0, plain.length - message.length));
       return plain;
     });
   }
@@ -283,11 +237,11 @@ export class GrpcCall extends CallStream {
   beginMessage(bytes: number): void {
     if (!this.#hasResponded) this.#stream.respond(responseHeaders);
     this.#hasResponded = true;
-    this.bytes += bytes;
     this.#stream.write(prefixOf(bytes));
   }
 
   write(part: Uint8Array): Promise<void> | undefined {
+    this.admitted.count(part.length);
     this.#stream.write(part);
     return this.whenDrained();
   }

@@ -29,7 +29,7 @@ test("requests may use gzip, and the size limit applies to the result", async (t
   };
   const value = "v".repeat(1_000_000);
   const request = PutRequest.encode(putOf("a", value));
-  const reserved = t.mock.method(api.setup.service.memory.uploads, "reserve").mock;
+  const reserved = t.mock.method(api.setup.service.memory.uploads, "tryReserve").mock;
   assert.equal(await put(gzipSync(request)), 0);
   assert.equal(reserved.calls.at(-1)?.arguments[1], request.length);
   assert.equal((await api.send({ method: "GET", url: "/v1/kv/a" })).body, value);

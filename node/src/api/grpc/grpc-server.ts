@@ -6,12 +6,13 @@
 import {
   ApiError,
   type ApiLog,
-  type Identity,
   limitErrorLines,
+  type MethodRules,
+  NO_METHOD,
   type Service,
   toApiError,
 } from "../../service/index.ts";
-import type { Call, Messages, Method, Methods } from "../rpc/index.ts";
+import type { Call, Method, Methods } from "../rpc/index.ts";
 import {
   etcdError,
   etcdErrors,
@@ -20,13 +21,13 @@ import {
   toGrpcError,
   toStreamError,
 } from "../rpc/index.ts";
-import { type CallStream, GrpcCall, type Intake, OpenStreams } from "./call-stream.ts";
+import { type CallStream, GrpcCall, type Intake } from "./call-stream.ts";
 import { type Exchange, toExchange } from "./gateway/exchange.ts";
 import { JsonCall } from "./gateway/json-call.ts";
 import { route } from "./gateway/routes.ts";
-import type { ServerStream } from "./http2/index.ts";
+import type { RequestHeaders, ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
-import { headerNames, NodeCall, type Shared } from "./node-call.ts";
+import { headerNames, StreamSource, toCall } from "./node-call.ts";
 import { withReflection } from "./reflection.ts";
 
 /** Counts finished calls. Implemented by metrics/. */
@@ -49,10 +50,8 @@ export interface GrpcServerSetup extends ListenerSetup {
 
 /** Errors of a node that has stopped serving and may never serve again. */
 const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
-/** In addition to the longest value, for keys and the fields of a message. */
-const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
-/** A request on a stream has two keys at most, and a watch keeps all of it in memory. */
-const STREAM_OVERHEAD_BYTES = 8 * 1024;
+/** Memory of an open stream without its headers, as measured for an idle watch stream. */
+export const STREAM_BYTES: number = 8 * 1024;
 /** Objects and fields of a comparison and of an operation in each branch, in JSON. */
 const JSON_PARTS_PER_OPERATION = 40;
 /** For any request but a transaction. */
@@ -73,49 +72,26 @@ function unknownMethod(path: string): GrpcError {
   return new GrpcError(statusCodes.unimplemented, `${what}${advice}`);
 }
 
-/** Rejecting one request of a stream would end the others, so it waits for its client's rate. */
-function pace(messages: Messages, call: Call, identity: Identity): Messages {
-  return {
-    read: async () => {
-      const message = await messages.read();
-      if (message !== null) await call.service.clients.pace(identity, message.length);
-      return message;
-    },
-    send: (message) => messages.send(message),
-  };
+/** For the audit log. Other errors of a method, such as a lost election, aren't rejections. */
+function toRejection(error: GrpcError): ApiError | null {
+  const { invalidArgument, unimplemented } = statusCodes;
+  if (error.status !== invalidArgument && error.status !== unimplemented) return null;
+  const isTooLarge = error.message === etcdErrors.tooLarge[1];
+  return new ApiError(isTooLarge ? "BODY_TOO_LARGE" : "BAD_REQUEST", error.message);
 }
 
-/** @throws ApiError LIMIT_REACHED, OVERLOADED, or what the method throws */
-function serveStream(
-  method: Method,
-  messages: CallStream,
-  { call, identity }: { readonly call: Call; readonly identity: Identity },
-): Promise<void> {
-  if (!method.mutates) return method.serve(pace(messages, call, identity), call);
-  // It writes a key and then waits for a lock or an election, which doesn't count as in flight.
-  const { clients } = call.service;
-  clients.leave(clients.enter(identity), 0);
-  return method.serve(messages, call);
-}
+type AnyStream = Pick<ServerStream, "headers" | "idleMsMax" | "abort">;
 
-/** Both are null if the method needs no identity. */
-interface Identified {
-  readonly identity: Identity | null;
-  readonly rejection: unknown;
-}
-
-function identify(method: Method | undefined, call: Call): Identified {
-  try {
-    return { identity: method?.isPublic === false ? call.identify() : null, rejection: null };
-  } catch (error) {
-    return { identity: null, rejection: error };
-  }
-}
-
-interface Request extends Identified {
+interface Target {
+  /** "unknown" without a method, because a client chooses the path. */
+  readonly name: string;
   readonly path: string;
   readonly method: Method | undefined;
+  readonly rules: MethodRules;
   readonly origin: Origin;
+}
+
+interface Request extends Pick<Target, "name" | "path" | "method" | "origin"> {
   readonly needsLeader: boolean;
 }
 
@@ -123,12 +99,6 @@ export class GrpcServer {
   readonly #setup: GrpcServerSetup;
   readonly #methods: ReadonlyMap<string, Method>;
   readonly #listener: Listener;
-  readonly #shared: Shared;
-  readonly #intake: Intake;
-  readonly #streamsIntake: Intake;
-  /** For public methods, so that unauthenticated clients can't send large messages. */
-  readonly #publicIntake: Intake;
-  readonly #open: OpenStreams;
   /** Streaming calls, which have no time limit. */
   readonly #streams = new Map<CallStream, Request>();
   readonly #stopMonitor: () => void;
@@ -136,27 +106,17 @@ export class GrpcServer {
   #hasBegun = false;
 
   constructor(setup: GrpcServerSetup) {
-    const { service, limits } = setup;
+    const { service } = setup;
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
     this.#methods = new Map(Object.entries(withReflection(setup.methods)));
-    this.#shared = { ...setup };
-    this.#intake = {
-      messageBytesMax: Math.max(limits.bodyBytesMax, limits.valueBytesMax) + MESSAGE_OVERHEAD_BYTES,
-      budget: service.memory,
-    };
-    this.#streamsIntake = {
-      messageBytesMax: 2 * limits.keyBytesMax + STREAM_OVERHEAD_BYTES,
-      budget: service.memory,
-    };
-    this.#publicIntake = {
-      messageBytesMax: limits.headerBytesMax,
-      budget: service.memory,
-    };
-    this.#open = new OpenStreams(service.memory);
     this.#stopMonitor = service.freshness.monitor((problem) => {
       // Only a node that has been up to date can become stale. It still serves serializable reads.
       this.#hasBegun = true;
-      for (const [messages, request] of this.#streams) this.#reject(problem, messages, request);
+      for (const [messages, request] of this.#streams) {
+        const { status, message } = this.#statusOf(problem, request);
+        messages.end(status, message);
+        this.#drainIfUseless(problem.code, request);
+      }
     });
     this.#listener = new Listener(setup, {
       headerNames,
@@ -193,93 +153,91 @@ export class GrpcServer {
     if (headers.get("content-type")?.startsWith("application/grpc") !== true) {
       return this.#handleJson(toExchange(stream), origin);
     }
-    const path = headers.get(":path") ?? "";
-    const method = this.#methods.get(path);
-    const { messageBytesMax, budget } = this.#intakeOf(method);
-    const intake = { messageBytesMax, budget, tasks: this.#setup.service.scheduler.bodies };
-    const messages = new GrpcCall(stream, intake, () => this.#open.close(messages));
-    return this.#start(stream, messages, { path, method, origin }) ? messages : null;
+    const target = this.#targetOf(headers.get(":path") ?? "", origin);
+    const { bodies } = this.#setup.service.scheduler;
+    const messages = new GrpcCall(stream, this.#admit(stream, target), bodies);
+    if (!holdStream(messages, headers)) return null;
+    this.#start(stream, messages, target);
+    return messages;
   }
 
   #handleJson(exchange: Exchange, origin: Origin): CallStream {
     const { service, limits } = this.#setup;
-    const target = route(exchange.headers, service);
-    const method = typeof target === "string" ? this.#methods.get(target) : undefined;
+    const routed = route(exchange.headers, service);
+    const target = this.#targetOf(typeof routed === "string" ? routed : "", origin);
+    const { method } = target;
     const operations = method?.mutates ? limits.batchOperationsMax : 0;
     const partsMax = JSON_PARTS_MIN + JSON_PARTS_PER_OPERATION * operations;
-    const setup = { ...this.#intakeOf(method), method, partsMax, queue: service.scheduler.bodies };
-    const messages = new JsonCall(exchange, setup, () => this.#open.close(messages));
-    const isOpen =
-      typeof target === "string"
-        ? this.#start(exchange, messages, { path: target, method, origin })
-        : this.#open.open(messages, exchange.headers);
-    if (!isOpen) {
+    const intake = this.#admit(exchange, target);
+    const setup = { ...intake, method, partsMax, queue: service.scheduler.bodies };
+    const messages = new JsonCall(exchange, setup);
+    if (!holdStream(messages, exchange.headers)) {
       // The rejection isn't charged to the budget, so its connection can't collect any more.
       origin.connection.drain();
       messages.end(...etcdErrors.tooMany);
-    } else if (typeof target !== "string") messages.reply(target);
+    } else if (typeof routed === "string") this.#start(exchange, messages, target);
+    else {
+      messages.release();
+      const reply = (): void => messages.reply(routed);
+      const turn = intake.admitted.nextRequest(0);
+      if (turn === undefined) reply();
+      else void turn.then(reply);
+    }
     return messages;
   }
 
-  /** Authenticates a call and starts its method. Returns false if there's no memory for it. */
-  #start(
-    stream: Pick<ServerStream, "headers" | "idleMsMax">,
-    messages: CallStream,
-    { path, method, origin }: Pick<Request, "path" | "method" | "origin">,
-  ): boolean {
+  #targetOf(path: string, origin: Origin): Target {
+    const method = this.#methods.get(path);
+    const name = method === undefined ? "unknown" : path;
+    return { name, path, method, rules: method ?? NO_METHOD, origin };
+  }
+
+  #admit(stream: AnyStream, { name, rules, origin }: Target): Intake {
+    const { service, limits, timeouts } = this.#setup;
+    const admitted = service.admission.open(rules, new StreamSource(name, stream, origin));
+    origin.connection.isAuthenticated ||= admitted.owner !== null;
+    return {
+      admitted,
+      messageBytesMax: rules.requestBytesMax(limits),
+      bodyMs: timeouts.bodyMs,
+      mayBeSilent: rules.streams === "both",
+    };
+  }
+
+  #start(stream: AnyStream, messages: CallStream, target: Target): void {
+    const { name, path, method, rules, origin } = target;
     const { headers } = stream;
-    const isStream = method?.isStream === true;
-    const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
-    const { identity, rejection } = identify(method, call);
-    origin.connection.isAuthenticated ||= identity !== null;
-    messages.owner = identity;
-    call.owner = identity;
-    if (!this.#open.open(messages, headers)) return false;
-    if (isStream) stream.idleMsMax = Number.POSITIVE_INFINITY;
-    const request = { path, method, origin, identity, rejection, needsLeader: call.needsLeader };
+    const call = toCall(this.#setup, { headers, peer: origin.peer, rules, client: messages });
+    if (rules.isOpenEnded) stream.idleMsMax = Number.POSITIVE_INFINITY;
+    const request = { name, path, method, origin, needsLeader: call.needsLeader };
     this.#respond(messages, call, request).catch((error: unknown) => {
       this.#setup.log.error({ err: error }, "a gRPC call failed unexpectedly");
       messages.end(statusCodes.internal, "kvcluster: INTERNAL: see the node's log");
     });
-    return true;
   }
 
-  #intakeOf(method: Method | undefined): Intake {
-    if (method?.isPublic) return this.#publicIntake;
-    return method?.isStream && !method.mutates ? this.#streamsIntake : this.#intake;
-  }
-
-  async #respond(messages: CallStream, call: NodeCall, request: Request): Promise<void> {
-    const { path, method, identity, rejection } = request;
+  async #respond(messages: CallStream, call: Call, request: Request): Promise<void> {
+    const { name, path, method } = request;
+    const { admitted } = call;
     const startedAt = performance.now();
-    const isStream = method?.isStream === true;
-    const { clients } = call.service;
-    let client: ReturnType<typeof clients.enter> | null = null;
     let code = "OK";
     try {
       if (method === undefined) throw unknownMethod(path);
-      if (rejection !== null) throw rejection;
+      if (admitted.rejection !== null) throw admitted.rejection;
       if (this.#lacksLeader(request)) throw etcdError(etcdErrors.noLeader);
-      if (isStream) this.#streams.set(messages, request);
-      else client = identity && clients.enter(identity);
-      if (isStream && identity !== null) await serveStream(method, messages, { call, identity });
-      else await method.serve(messages, call);
+      if (method.isOpenEnded) this.#streams.set(messages, request);
+      await method.serve(messages, call);
       messages.end(statusCodes.ok, "");
     } catch (error) {
-      if (messages.destroyed) messages.end(statusCodes.canceled, "");
-      else code = this.#reject(error, messages, request);
+      const failed = this.#reject(error, messages, request);
+      if (!messages.destroyed) code = failed;
     } finally {
-      if (isStream) this.#streams.delete(messages);
-      if (client !== null) clients.leave(client, messages.bytes);
+      if (method?.isOpenEnded) this.#streams.delete(messages);
       messages.release();
-      call.release();
-      this.#setup.metrics.finished({
-        method: "POST",
-        route: method === undefined ? "unknown" : path,
-        status: 200,
-        code,
-        seconds: (performance.now() - startedAt) / 1000,
-      });
+      void admitted.finish(null);
+      admitted.releaseResponse();
+      const seconds = (performance.now() - startedAt) / 1000;
+      this.#setup.metrics.finished({ method: "POST", route: name, status: 200, code, seconds });
     }
   }
 
@@ -294,23 +252,38 @@ export class GrpcServer {
       return etcdError(etcdErrors.noLeader);
     }
     const mutates = method?.mutates === true;
-    return method?.isStream && !mutates
+    return method?.isOpenEnded && !mutates
       ? toStreamError(error, needsLeader)
       : toGrpcError(error, mutates);
   }
 
   /** Ends a call that has failed. Returns the code for the metrics. */
   #reject(cause: unknown, messages: CallStream, request: Request): string {
-    const { path, method, origin } = request;
+    const { path, method } = request;
     const error = cause instanceof GrpcError ? cause : toApiError(cause, method?.mutates === true);
     const { status, message } = error instanceof ApiError ? this.#statusOf(error, request) : error;
     const code = error instanceof ApiError ? error.code : `GRPC_${status}`;
-    if (status === statusCodes.internal) this.#setup.log.error({ err: cause }, `${path} failed`);
-    // Clients look for another node only when their connection ends.
-    if (servesNothing.has(code)) origin.connection.drain();
-    const delay = error instanceof ApiError ? error.extras.delay : undefined;
-    if (delay === undefined) messages.end(status, message);
+    if (status === statusCodes.internal && !messages.destroyed)
+      this.#setup.log.error({ err: cause }, `${path} failed`);
+    this.#drainIfUseless(code, request);
+    const delay = messages.admitted.finish(error instanceof ApiError ? error : toRejection(error));
+    if (delay === undefined || messages.destroyed) messages.end(status, message);
     else void delay.then(() => messages.end(status, message));
     return code;
   }
+
+  /** Clients look for another node only when their connection ends. */
+  #drainIfUseless(code: string, { origin }: Request): void {
+    if (servesNothing.has(code)) origin.connection.drain();
+  }
+}
+
+/** Charges a stream until it closes, which can be long after its response. False: no memory. */
+function holdStream({ admitted }: CallStream, headers: RequestHeaders): boolean {
+  let bytes = STREAM_BYTES;
+  for (const value of headers.values()) bytes += value.length;
+  if (admitted.holdStream(bytes)) return true;
+  admitted.close();
+  void admitted.finish(new ApiError("OVERLOADED", "not enough memory for another stream"));
+  return false;
 }

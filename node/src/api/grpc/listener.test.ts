@@ -6,6 +6,7 @@ import { connect as connectPlain } from "node:net";
 import { test } from "node:test";
 import { createCa, issueCertificate, validForDays } from "../../../../local/src/index.ts";
 import { makeApi } from "../../../testing/api/http/api.ts";
+import { Gate } from "../../service/gate.ts";
 import { ApiError } from "../../service/index.ts";
 import { etcdMethods } from "../etcd/index.ts";
 import { GrpcServer } from "./index.ts";
@@ -60,7 +61,7 @@ test("a client whose certificate has expired connects again and shows its new on
     return response["grpc-status"];
   };
   assert.equal(await ask(), undefined);
-  t.mock.method(server.service.gate, "authenticateCertificate", () => {
+  t.mock.method(Gate.prototype, "authenticateCertificate", () => {
     throw new ApiError("TOKEN_EXPIRED", "the certificate has expired");
   });
   const closed = once(session, "close");

@@ -1,10 +1,16 @@
-/** A call as its method sees it: the caller, the deadline and the memory of its response. */
-import { timingSafeEqual } from "node:crypto";
+/** What the headers of a call say: its credentials, its deadline, and whether it needs a leader. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
-import { ApiError, type Identity, type MemoryClient, type Service } from "../../service/index.ts";
+import {
+  type AdmittedCall,
+  ApiError,
+  type CallSource,
+  type ClientCertificate,
+  type MethodRules,
+  type Service,
+} from "../../service/index.ts";
 import type { Call, Client } from "../rpc/index.ts";
 import { GrpcError, statusCodes } from "../rpc/index.ts";
-import type { RequestHeaders } from "./http2/index.ts";
+import type { RequestHeaders, ServerStream } from "./http2/index.ts";
 import type { Origin } from "./listener.ts";
 
 export const headerNames: ReadonlySet<string> = new Set([
@@ -39,13 +45,15 @@ function readTimeout(headers: RequestHeaders): number | null {
 
 /** Each connection's last token. The token cache finds the same string without hashing it. */
 const bearers = new WeakMap<Origin, ReadonlyMap<string, string>>();
+/** Bounds the memory of a connection. */
+const KEPT_TOKEN_CHARS_MAX = 2048;
 
 function toBearer(token: string, origin: Origin): string {
   // A Map compares hashes first, so its timing doesn't reveal a prefix of another client's token.
   const known = bearers.get(origin)?.get(token);
   if (known !== undefined) return known;
   const authorization = `Bearer ${token}`;
-  if (origin.connection.isAuthenticated) bearers.set(origin, new Map([[token, authorization]]));
+  if (token.length <= KEPT_TOKEN_CHARS_MAX) bearers.set(origin, new Map([[token, authorization]]));
   return authorization;
 }
 
@@ -58,121 +66,66 @@ function authorizationOf(headers: RequestHeaders, origin: Origin): string | unde
   return `Bearer ${authorization}`;
 }
 
-/**
- * Patroni logs in again after any rejected call except a renewal (findings/ has a script).
- * An idle primary only renews and watches, so it would lose its lock for good. Its other calls,
- * including the open watch, therefore get no allowance for clock skew. They make it log in while
- * its renewals still work.
- */
-function expiresEarly(headers: RequestHeaders): boolean {
-  const isPatroni = headers.get("user-agent")?.startsWith("Patroni/") === true;
-  return isPatroni && headers.get(":path")?.endsWith("/keepalive") === false;
+/** A call on etcd's port, as the admission path sees it. */
+export class StreamSource implements CallSource {
+  readonly name: string;
+  readonly authorization: string | undefined;
+  readonly certificate: ClientCertificate | null;
+  readonly peer: Origin["peer"];
+  readonly #stream: Pick<ServerStream, "abort">;
+  readonly #origin: Origin;
+
+  constructor(name: string, stream: Pick<ServerStream, "headers" | "abort">, origin: Origin) {
+    this.name = name;
+    this.authorization = authorizationOf(stream.headers, origin);
+    this.certificate = origin.certificate;
+    this.peer = origin.peer;
+    this.#stream = stream;
+    this.#origin = origin;
+  }
+
+  rejectCertificate(error: unknown): unknown {
+    if (!(error instanceof ApiError && error.code === "TOKEN_EXPIRED")) return error;
+    // Clients present a new certificate only when they reconnect, which they avoid.
+    this.#origin.connection.drain();
+    const detail = "kvcluster: the client's certificate has expired";
+    return new GrpcError(statusCodes.unavailable, detail);
+  }
+
+  evict(): void {
+    this.#stream.abort();
+  }
 }
 
 /** What all calls of a server share. */
-export interface Shared extends Pick<Call, "service" | "limits"> {
+export interface Shared {
+  readonly service: Service;
+  readonly limits: LimitsConfig;
   readonly timeouts: TimeoutsConfig;
 }
 
 interface Request {
   readonly headers: RequestHeaders;
-  readonly origin: Origin;
-  readonly client: Client;
-  /** Its deadline is for the whole stream, not for each of its requests. */
-  readonly isStream: boolean;
+  readonly peer: Origin["peer"];
+  readonly rules: MethodRules;
+  readonly client: Client & { readonly admitted: AdmittedCall };
 }
 
-/**
- * The latest login on each gRPC connection. Its token doesn't expire on that connection, which has
- * presented the password. python-etcd3 logs in only once, and etcd's default tokens last while
- * they're in use (server/auth/simple_token.go).
- */
-const logins = new WeakMap<
-  object,
-  { readonly authorization: Buffer; readonly identity: Identity }
->();
-
-export class NodeCall implements Call {
-  readonly service: Service;
-  readonly limits: LimitsConfig;
-  readonly peer: Call["peer"];
-  readonly client: Client;
-  readonly needsLeader: boolean;
-  readonly deadlineMs: number;
-  readonly longDeadlineMs: number;
-  readonly #origin: Origin;
-  readonly #authorization: string | undefined;
-  readonly #isGrpc: boolean;
-  readonly #expiresEarly: boolean;
-  /** Set by the server once it has authenticated the call. */
-  owner: MemoryClient = null;
-  #heldBytes = 0;
-
-  constructor(shared: Shared, { headers, origin, client, isStream }: Request) {
-    const { requestDefaultMs, requestMaxMs } = shared.timeouts;
-    const askedMs = isStream ? null : readTimeout(headers);
-    this.service = shared.service;
-    this.limits = shared.limits;
-    this.peer = origin.peer;
-    this.client = client;
-    this.needsLeader =
-      (headers.get("hasleader") ?? headers.get("grpc-metadata-hasleader")) === "true";
-    this.deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
-    this.longDeadlineMs = askedMs === null ? requestMaxMs : this.deadlineMs;
-    this.#origin = origin;
-    this.#authorization = authorizationOf(headers, origin);
-    this.#expiresEarly = expiresEarly(headers);
-    this.#isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
-  }
-
-  identify(): Identity {
-    const { gate } = this.service;
-    const { certificate } = this.#origin;
-    if (this.#authorization !== undefined || certificate === null) {
-      const identity =
-        gate.resume(this.owner ?? this.#findLogin(), this.peer) ??
-        gate.authenticate(this.#authorization, null, this.peer);
-      if (this.#expiresEarly && Date.now() >= (identity.expiresAtMs ?? Number.POSITIVE_INFINITY)) {
-        throw new ApiError("TOKEN_EXPIRED", "The token has expired.");
-      }
-      return identity;
-    }
-    try {
-      return gate.authenticateCertificate(certificate, this.peer);
-    } catch (error) {
-      if (!(error instanceof ApiError && error.code === "TOKEN_EXPIRED")) throw error;
-      // Clients present a new certificate only when they reconnect, which they avoid.
-      this.#origin.connection.drain();
-      const detail = "kvcluster: the client's certificate has expired";
-      throw new GrpcError(statusCodes.unavailable, detail);
-    }
-  }
-
-  loggedIn(token: string, identity: Identity): void {
-    if (!this.#isGrpc) return;
-    const { connection } = this.#origin;
-    connection.isAuthenticated = true;
-    logins.set(connection, { authorization: Buffer.from(`Bearer ${token}`), identity });
-  }
-
-  #findLogin(): Identity | null {
-    const login = logins.get(this.#origin.connection);
-    if (login === undefined) return null;
-    const sent = Buffer.from(this.#authorization ?? "");
-    const { authorization, identity } = login;
-    return sent.length === authorization.length && timingSafeEqual(sent, authorization)
-      ? identity
-      : null;
-  }
-
-  hold(bytes: number): void {
-    this.service.memory.responses.reserve(this.owner, bytes, this.#heldBytes);
-    this.#heldBytes += bytes;
-  }
-
-  release(bytes: number = this.#heldBytes): void {
-    if (bytes === 0) return;
-    this.service.memory.responses.release(this.owner, bytes);
-    this.#heldBytes -= bytes;
-  }
+/** Returns a call as its method sees it. */
+export function toCall({ service, limits, timeouts }: Shared, request: Request): Call {
+  const { headers, peer, rules, client } = request;
+  const { requestDefaultMs, requestMaxMs } = timeouts;
+  // The deadline of an open-ended call is for all of it, not for each of its requests.
+  const askedMs = rules.isOpenEnded ? null : readTimeout(headers);
+  const deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
+  return {
+    service,
+    limits,
+    peer,
+    client,
+    admitted: client.admitted,
+    needsLeader: (headers.get("hasleader") ?? headers.get("grpc-metadata-hasleader")) === "true",
+    deadlineMs,
+    longDeadlineMs: askedMs === null ? requestMaxMs : deadlineMs,
+  };
 }

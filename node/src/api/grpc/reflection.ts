@@ -58,6 +58,7 @@ export function withReflection(methods: Methods): Methods {
         );
       }
     },
+    { access: "token", holds: "keys", streams: "both", isOpenEnded: true },
   );
   return {
     ...methods,

@@ -5,8 +5,6 @@ import { connect } from "node:http2";
 import { test } from "node:test";
 import { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import { frame, makeEtcd } from "../../../testing/api/grpc/etcd.ts";
-import { MemoryBudget } from "../../service/index.ts";
-import { OpenStreams, STREAM_BYTES } from "./call-stream.ts";
 
 const token = "a".repeat(14_000);
 const check = {
@@ -31,20 +29,6 @@ test("the oldest unauthenticated streams are closed in favor of new ones", async
   const [headers] = await once(session.request(check).end(frame(Buffer.alloc(0))), "response");
   assert.equal(headers["grpc-status"], undefined);
   session.destroy();
-});
-
-test("one client gets four fifths of the memory, and gets it again after closing", () => {
-  // 100 streams fit beside the 10 that are set aside for light clients.
-  const memoryBudgetBytes = 64 * 5 * STREAM_BYTES;
-  const streams = new OpenStreams(new MemoryBudget({ memoryBudgetBytes, pageBytesMax: 1024 }));
-  const fill = (subject: string) =>
-    Array.from({ length: 100 }, () => {
-      return { owner: { issuer: "local", subject }, streamBytes: 0, destroy: assert.fail };
-    }).filter((stream) => streams.open(stream, new Map()));
-  const [first, second] = [fill("first"), fill("second")];
-  assert.deepEqual([first.length, second.length], [80, 16]);
-  for (const stream of [...first, ...second]) streams.close(stream);
-  assert.equal(fill("first").length, 80);
 });
 
 test("streams without watches count, until they're closed", async () => {

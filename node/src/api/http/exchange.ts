@@ -8,12 +8,16 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:
 import type { Socket } from "node:net";
 import { closeAfterUpload, concernsNode, headers, REQUEST_ID_PATTERN } from "@kvcluster/protocol";
 import {
+  type AdmittedCall,
   ApiError,
   type ApiLog,
-  type ClientUsage,
-  type Identity,
+  type CallSource,
+  type ClientCertificate,
+  NO_METHOD,
   type PublicFacts,
+  type Service,
 } from "../../service/index.ts";
+import { type CertificateSource, certificateOf } from "../../tls/index.ts";
 import type { PlainRequest } from "./fast-path/request.ts";
 import { PlainResponse } from "./fast-path/response.ts";
 import type { Target } from "./request/target.ts";
@@ -50,6 +54,8 @@ export function requestIds(): (request: { readonly headers: IncomingHttpHeaders 
 
 /** What all exchanges of a server share. */
 export interface ExchangePorts {
+  readonly admission: Service["admission"];
+  readonly certificate: CertificateSource | null;
   readonly facts: PublicFacts;
   readonly logger: ApiLog;
   readonly metrics: RequestMetrics;
@@ -58,8 +64,6 @@ export interface ExchangePorts {
   readonly waitedMs: (nowMs: number) => number;
   /** True while the server closes or its node leaves the Service: connections are not kept. */
   readonly closing: () => boolean;
-  /** The response begins, and may go on for as long as the client likes. */
-  readonly streams: (exchange: Exchange) => void;
   readonly ended: (exchange: Exchange) => void;
 }
 
@@ -86,20 +90,21 @@ function responseFailed(cause: unknown): ApiError {
   return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
 }
 
-export class Exchange {
+/** Any website can make a browser send requests, with its visitor's client certificate. */
+function isFromBrowser({ origin, "sec-fetch-site": site }: IncomingHttpHeaders): boolean {
+  return origin !== undefined || site !== undefined;
+}
+
+export class Exchange implements CallSource {
   readonly requestId: string;
   readonly target: Target;
   /** null when no route has this path and method. */
   readonly route: Route | null;
   /** Set by `OpenExchanges`. */
   index = -1;
-  /** Memory reserved for its body. Set by the server. */
-  bodyBytes = 0;
-  responseBytes = 0;
-  /** Set once the token was verified. */
-  identity: Identity | null = null;
-  /** While the request counts as one of its client's. Set by the server. */
-  client: ClientUsage | null = null;
+  readonly authorization: string | undefined;
+  readonly certificate: ClientCertificate | null;
+  readonly admitted: AdmittedCall;
   readonly socket: Socket;
   readonly #ports: ExchangePorts;
   readonly #request: RawExchange["request"];
@@ -123,16 +128,34 @@ export class Exchange {
     this.#request = raw.request;
     this.#response = raw.response;
     this.#waitedMs = ports.waitedMs(this.#startedAt);
+    const { headers: given } = raw.request;
+    this.authorization = given.authorization;
+    const needsToken = given.authorization !== undefined || isFromBrowser(given);
+    this.certificate = needsToken ? null : certificateOf(raw.socket, ports.certificate);
+    this.admitted = ports.admission.open(about.route ?? NO_METHOD, this);
+  }
+
+  get name(): string {
+    return this.route?.name ?? "unknown";
+  }
+
+  get peer(): Socket {
+    return this.socket;
+  }
+
+  rejectCertificate(error: unknown): unknown {
+    // It has expired, and clients show a new one only when they connect again.
+    this.#isLast = true;
+    return error;
+  }
+
+  evict(): void {
+    this.socket.destroy();
   }
 
   /** The longest time since the first bytes of the request reached this machine. */
   sinceArrivalMs(): number {
     return performance.now() - this.#startedAt + this.#waitedMs;
-  }
-
-  /** The connection will end with the response. */
-  endConnection(): void {
-    this.#isLast = true;
   }
 
   /** Sends a response. Never throws. */
@@ -155,15 +178,16 @@ export class Exchange {
   fail(error: unknown): void {
     if (this.#ended) return;
     const apiError = errorOf(error, this.route);
-    const { delay } = apiError.extras;
+    const delay = this.admitted.finish(apiError);
     if (delay === undefined) {
       this.#reject(apiError);
       return;
     }
     this.#ended = true;
-    void delay.then((delayMs) => {
+    const failedAt = performance.now();
+    void delay.then(() => {
       // The node wasn't slow, so no alert must fire.
-      this.#startedAt = Math.min(this.#startedAt + delayMs, performance.now());
+      this.#startedAt += performance.now() - failedAt;
       this.#reject(apiError);
     });
   }
@@ -200,7 +224,7 @@ export class Exchange {
   /** Reserves memory for a body. @returns its header @throws ApiError OVERLOADED */
   #hold(length: number): readonly string[] {
     this.#ports.responses.hold(this, this.#response, length);
-    this.responseBytes = length;
+    this.admitted.count(length);
     return ["content-length", String(length)];
   }
 
@@ -217,9 +241,10 @@ export class Exchange {
   #stream(reply: StreamResponse): void {
     const response = this.#response;
     if (response instanceof PlainResponse) throw new Error("a stream needs node:http");
+    if (this.route?.streams !== "responses") throw new Error("the route declares no stream");
     response.writeHead(200, [...reply.headers, ...this.#commonHeaders()]);
-    this.#ports.streams(this);
-    reply.write(response).then(
+    response.once("close", () => this.admitted.close());
+    reply.write(response, this.admitted).then(
       () => this.#end(200, "OK", null),
       (error: unknown) => this.fail(error),
     );
@@ -232,6 +257,8 @@ export class Exchange {
     const method = this.#request.method ?? "";
     this.#ports.metrics.finished({ method, route, status, code, seconds });
     this.#log({ status, code, error, seconds });
+    void this.admitted.finish(null);
+    this.admitted.close();
     this.#ports.ended(this);
   }
 
@@ -248,7 +275,7 @@ export class Exchange {
       status: end.status,
       code: end.code,
       milliseconds: Math.round(end.seconds * 1e6) / 1000,
-      subject: this.identity?.subject ?? null,
+      subject: this.admitted.identity?.subject ?? null,
       ...(failed ? { err: end.error?.extras.cause } : {}),
     };
     logger[level](about, failed ? "request failed" : "request");

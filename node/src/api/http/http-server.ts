@@ -1,6 +1,6 @@
 /**
  * The HTTP server. Every request takes the same steps, through fastify or on the fast path:
- * authenticate, authorize the verb, read the body, validate, call the handler, respond.
+ * admit it, read the body, wait for the client's turn, validate, call the handler, respond.
  */
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -8,9 +8,14 @@ import { Server as NetServer, type Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
 import { ARRIVAL_BEAT_MS, ArrivalClock } from "@kvcluster/protocol";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { ApiError, type ApiLog, limitErrorLines, type Service } from "../../service/index.ts";
+import {
+  ApiError,
+  type ApiLog,
+  limitErrorLines,
+  NO_METHOD,
+  type Service,
+} from "../../service/index.ts";
 import { followCertificate } from "../../tls/index.ts";
-import { admit, identify } from "./admission.ts";
 import { awaitLastConnection, ConnectionDrain } from "./connections/drain.ts";
 import { respondToConnectionError } from "./connections/errors.ts";
 import {
@@ -24,8 +29,9 @@ import { Exchange, type ExchangePorts, type RawExchange, requestIds } from "./ex
 import { PlainConnections } from "./fast-path/connections.ts";
 import type { PlainRequest } from "./fast-path/request.ts";
 import { OpenExchanges } from "./open-exchanges.ts";
-import { bodyBytesMax, parseBody, readBody, tooLong } from "./request/body.ts";
+import { parseBody, readBody, tooLong } from "./request/body.ts";
 import { readDeadline, remainingDeadline } from "./request/deadline.ts";
+import { checkSupported } from "./request/headers.ts";
 import { readIdempotency } from "./request/idempotency.ts";
 import { splitTarget, type Target } from "./request/target.ts";
 import { checkBody, type Fields, parseQuery, validatorCompiler } from "./request/validation.ts";
@@ -90,20 +96,16 @@ export class ApiServer {
       phase: setup.service.facts.phase,
       unused: () => this.#unusedConnections(),
     });
-    const { memory } = setup.service;
     this.#ports = {
+      admission: setup.service.admission,
+      certificate: setup.certificate,
       facts: setup.service.facts,
       logger: limitErrorLines(setup.logger),
       metrics: setup.metrics,
-      responses: new ResponseLimits(memory, stalledMs(setup.timeouts)),
+      responses: new ResponseLimits(stalledMs(setup.timeouts)),
       waitedMs: (nowMs) => Math.max(this.#arrivals.waitedMs(nowMs), this.#plain.heldMs),
       closing: () => this.#drain.isActive,
-      streams: (exchange) => this.#leave(exchange),
-      ended: (exchange) => {
-        this.#inFlight.delete(exchange);
-        memory.uploads.release(exchange.identity, exchange.bodyBytes);
-        this.#leave(exchange);
-      },
+      ended: (exchange) => this.#inFlight.delete(exchange),
     };
     this.app = this.#createApp();
     this.#plain = new PlainConnections(this.app.server, {
@@ -111,7 +113,6 @@ export class ApiServer {
       headBytesMax: setup.limits.headerBytesMax,
       serve: (request, response, socket) =>
         this.#servePlain(request, { socket, request, response }),
-      reserve: (exchange, bytes) => this.#tryReserve(exchange, bytes),
     });
     const { server } = this.app;
     server.on("connection", (socket: Socket) => {
@@ -235,14 +236,20 @@ export class ApiServer {
       if (!request.is404 || this.#admit(null, request, reply)) done();
     });
     app.addHook("preValidation", (request, _reply, done) => {
-      const { route, target } = request.exchange;
+      const { route, target, admitted } = request.exchange;
       request.query = target.query;
       const body = request.body instanceof Uint8Array ? request.body : noBody;
       request.bytes = body;
-      if (route !== null) {
+      const parse = (): void => {
+        if (route === null) return;
         request.body = parseBody(route, { headers: request.headers, body }, this.setup.limits);
+      };
+      const turn = admitted.nextRequest(body.length);
+      if (turn !== undefined) void turn.then(parse).then(() => done(), done);
+      else {
+        parse();
+        done();
       }
-      done();
     });
     app.setNotFoundHandler((request, reply) => {
       reply.hijack();
@@ -279,12 +286,15 @@ export class ApiServer {
     const exchange = this.#open(route, about, raw);
     try {
       if (route === null) throw new ApiError("NOT_FOUND", "no route has this path");
-      admit(this.setup, exchange, request);
+      checkAdmitted(exchange, request);
       const { body } = request;
-      const bytesMax = bodyBytesMax(route, this.setup.limits);
+      const bytesMax = route.requestBytesMax(this.setup.limits);
       if (body.length > bytesMax) throw tooLong(route, bytesMax);
-      if (body.length > 0) this.#reserve(exchange, body.length);
-      this.#serve(route, exchange, this.#validatePlain(route, request, target));
+      if (body.length > 0) exchange.admitted.holdRequest(body.length);
+      const turn = exchange.admitted.nextRequest(body.length);
+      const serve = () => this.#serve(route, exchange, this.#validatePlain(route, request, target));
+      if (turn === undefined) serve();
+      else turn.then(serve).catch((error: unknown) => exchange.fail(error));
     } catch (error) {
       exchange.fail(error);
     }
@@ -329,7 +339,7 @@ export class ApiServer {
     request.exchange = exchange;
     try {
       this.#ports.responses.admit(request.raw.socket, reply.raw);
-      admit(this.setup, exchange, request.raw);
+      checkAdmitted(exchange, request.raw);
       return true;
     } catch (error) {
       reply.hijack();
@@ -338,19 +348,13 @@ export class ApiServer {
     }
   }
 
-  #leave(exchange: Exchange): void {
-    const { client, bodyBytes, responseBytes } = exchange;
-    if (client !== null) this.setup.service.clients.leave(client, bodyBytes + responseBytes);
-    exchange.client = null;
-  }
-
   #readBody(
     exchange: Exchange,
     request: IncomingMessage,
     done: Parameters<typeof readBody>[2],
   ): void {
     const { route } = exchange;
-    const bytesMax = bodyBytesMax(route, this.setup.limits);
+    const bytesMax = (route ?? NO_METHOD).requestBytesMax(this.setup.limits);
     const announced = request.headers["content-length"];
     const lengthHint = announced === undefined ? null : Number(announced);
     if (lengthHint !== null && lengthHint > bytesMax) {
@@ -360,23 +364,10 @@ export class ApiServer {
     const limits = {
       bytesMax,
       lengthHint,
-      reserve: (bytes: number) => this.#reserve(exchange, bytes),
+      reserve: (bytes: number) => exchange.admitted.holdRequest(bytes),
       tooLong: () => tooLong(route, bytesMax),
     };
     readBody(request, limits, done);
-  }
-
-  #reserve(exchange: Exchange, bytes: number): void {
-    this.setup.service.memory.uploads.reserve(exchange.identity, bytes, exchange.bodyBytes);
-    exchange.bodyBytes += bytes;
-  }
-
-  /** For what its client sends ahead of its response. */
-  #tryReserve(exchange: Exchange, bytes: number): boolean {
-    const { memory } = this.setup.service;
-    const isReserved = memory.uploads.tryReserve(exchange.identity, bytes, exchange.bodyBytes);
-    if (isReserved) exchange.bodyBytes += bytes;
-    return isReserved;
   }
 
   #serve(route: Route, exchange: Exchange, input: Input): void {
@@ -392,7 +383,7 @@ export class ApiServer {
 
   #toCall(route: Route, exchange: Exchange, input: Input): Call {
     const { headers, params, query, body, bytes } = input;
-    const { target, identity, socket } = exchange;
+    const { target, admitted } = exchange;
     const deadlineMs = readDeadline(query, headers, this.setup.timeouts);
     const remainingMs = route.mutates
       ? remainingDeadline(deadlineMs, exchange.sinceArrivalMs(), headers)
@@ -400,9 +391,8 @@ export class ApiServer {
     const { service, limits } = this.setup;
     const idempotency = readIdempotency(route.method, target, { headers, body: bytes });
     return {
-      caller: { identity, peer: socket, deadlineMs: remainingMs, ...idempotency },
-      identify: () =>
-        service.gate.resume(identity, socket) ?? identify(this.setup, exchange, headers),
+      caller: { ...admitted.caller(remainingMs), ...idempotency },
+      admitted,
       service,
       limits,
       headers,
@@ -421,6 +411,12 @@ export class ApiServer {
     if (allow === "") return new ApiError("NOT_FOUND", "no route has this path");
     return new ApiError("METHOD_NOT_ALLOWED", `the path allows ${allow}`, { allow });
   }
+}
+
+/** Runs before the body is read, so a rejected request costs almost nothing. @throws ApiError */
+function checkAdmitted({ route, admitted }: Exchange, request: RawExchange["request"]): void {
+  if (route !== null && route.access !== "public") checkSupported(request, route.headerNames);
+  if (admitted.rejection !== null) throw admitted.rejection;
 }
 
 function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {

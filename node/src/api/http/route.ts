@@ -4,11 +4,10 @@
  * calls the service and formats the response.
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
-import type { Verb } from "@kvcluster/protocol";
 import Type, { type Static, type TProperties, type TSchema, type TUnsafe } from "typebox";
 import type { LimitsConfig } from "../../config/index.ts";
-import type { Caller, Service } from "../../service/index.ts";
-import type { BodyRules } from "./request/body.ts";
+import type { Access, AdmittedCall, Caller, MethodRules, Service } from "../../service/index.ts";
+import { type BodyRules, bodyBytesMax } from "./request/body.ts";
 import { deadlineHeaders, deadlineParameters, elapsedHeaders } from "./request/deadline.ts";
 import { type Fields, type FieldsSchema, headersCheck, isBinary } from "./request/validation.ts";
 
@@ -18,8 +17,8 @@ export type QueryOf<P extends TProperties> = { readonly [Name in keyof P]?: Stat
 /** A complete request that matches its route's schema. */
 export interface Call<Query = Fields, Body = unknown> {
   readonly caller: Caller;
-  /** Checks the token or certificate again, for long-running calls. @throws ApiError */
-  readonly identify: () => Caller["identity"];
+  /** Missing if another node has admitted and forwarded the request. */
+  readonly admitted?: AdmittedCall;
   readonly service: Service;
   readonly limits: LimitsConfig;
   readonly headers: IncomingHttpHeaders;
@@ -53,27 +52,22 @@ export interface StreamResponse {
   readonly type: "stream";
   readonly headers: readonly string[];
   /** Writes the body with back-pressure and ends it; resolves when done or the client is gone. */
-  readonly write: (response: ServerResponse) => Promise<void>;
+  readonly write: (response: ServerResponse, admitted: AdmittedCall) => Promise<void>;
 }
 
 export type Response = PlainResponse | PiecesResponse | StreamResponse;
 
 export type Method = "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
 
-/**
- * Who may call a route.
- * - A verb: a caller who has that verb on no key is rejected before the body is read.
- * - `token`: any authenticated caller. The permissions depend on the request.
- * - `public`: no authentication.
- */
-type Access = Verb | "token" | "public";
-
 export interface RouteOptions<Query extends TProperties, Body>
-  extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit"> {
+  extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit">,
+    Partial<Pick<MethodRules, "isOpenEnded" | "isLogin">> {
   readonly method: Method;
   /** In fastify's syntax: `/v1/cluster/members/:id`. */
   readonly url: string;
   readonly access: Access;
+  /** Its handler may return a `StreamResponse`. */
+  readonly streams?: "responses";
   /** Changes data or membership, so an unexpected failure leaves the outcome unknown. */
   readonly mutates: boolean;
   readonly schema: {
@@ -93,12 +87,13 @@ export interface RouteOptions<Query extends TProperties, Body>
 }
 
 /** A route, ready to be registered with fastify. */
-export interface Route extends BodyRules {
+export interface Route extends BodyRules, MethodRules {
   readonly method: Method;
   readonly url: string;
   /** In OpenAPI's syntax, for metrics and logs: `/v1/cluster/members/{id}`. */
   readonly path: string;
-  readonly access: Access;
+  /** The method and the path. */
+  readonly name: string;
   readonly mutates: boolean;
   /** fastify's `schema` option. */
   readonly schema: {
@@ -127,16 +122,25 @@ export function route<Query extends TProperties, Body>(options: RouteOptions<Que
   const { method, url, access, mutates, emptyBody, partsLimit, handler } = options;
   const { params, querystring, headers, ...schema } = options.schema;
   const allHeaders = fields({ ...headers, ...deadlineHeaders, ...(mutates ? elapsedHeaders : {}) });
-  return {
-    method,
-    url,
-    path: url.replaceAll(/:(\w+)/g, "{$1}"),
-    access,
-    mutates,
+  const path = url.replaceAll(/:(\w+)/g, "{$1}");
+  const body: BodyRules = {
     bodyType: schema.body === undefined ? "none" : isBinary(schema.body) ? "value" : "json",
     emptyBody,
     partsLimit,
     jsonBytesMax: options.jsonBytesMax,
+  };
+  return {
+    method,
+    url,
+    path,
+    name: `${method} ${path}`,
+    access,
+    streams: options.streams ?? "nothing",
+    isOpenEnded: options.isOpenEnded ?? false,
+    isLogin: options.isLogin,
+    requestBytesMax: (limits) => bodyBytesMax(body, limits),
+    mutates,
+    ...body,
     schema: {
       ...schema,
       ...(params === undefined ? {} : { params: fields(params) }),

@@ -62,7 +62,7 @@ export function serveForwarded(
     const { method, url, params, query, body }: Forwarded = JSON.parse(
       new TextDecoder().decode(request),
     );
-    const context = { caller, identify: () => caller.identity, service, limits };
+    const context = { caller, service, limits };
     const response = await routes
       .find((one) => one.method === method && one.url === url)
       ?.handleHere?.({ ...context, headers: {}, key: null, params, query, body });

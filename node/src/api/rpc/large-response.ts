@@ -104,10 +104,11 @@ export class LargeResponse {
   }
 
   async #write(part: Encoded[number]): Promise<void> {
-    const { client } = this.#call;
+    const { client, admitted } = this.#call;
     let rest = part.length;
     for await (const piece of isBytes(part) ? [part] : part.encode()) {
       if (client.destroyed) throw hasLeft();
+      admitted.authorizeResponse();
       rest -= piece.length;
       if (rest < 0) break;
       if (piece.length > 0) await client.write(piece);
@@ -128,8 +129,9 @@ export class LargeResponse {
 
   #keep(bytes: number): void {
     const heldBytes = bytes <= SMALL_RESPONSE_BYTES ? 0 : bytes;
-    if (heldBytes > this.#heldBytes) this.#call.hold(heldBytes - this.#heldBytes);
-    else this.#call.release(this.#heldBytes - heldBytes);
+    const { admitted } = this.#call;
+    if (heldBytes > this.#heldBytes) admitted.holdResponse(heldBytes - this.#heldBytes);
+    else if (heldBytes < this.#heldBytes) admitted.releaseResponse(this.#heldBytes - heldBytes);
     this.#heldBytes = heldBytes;
     this.#keptBytes = bytes;
   }

@@ -3,13 +3,14 @@ import type { Message } from "@kvcluster/protocol/etcd";
 import type { Signature } from "@kvcluster/protocol/etcd-reflection";
 import type { LimitsConfig } from "../../config/index.ts";
 import {
+  type Access,
+  type AdmittedCall,
   ApiError,
   type Caller,
-  type Identity,
-  type MemoryClient,
+  type MethodRules,
   type Service,
 } from "../../service/index.ts";
-import { GrpcError, statusCodes } from "./status.ts";
+import { GrpcError, hasLeft, statusCodes } from "./status.ts";
 
 /** The version of etcd that a node reports. Clients choose features by it. */
 export const ETCD_VERSION = "3.7.0";
@@ -23,7 +24,7 @@ export interface Meter {
 }
 
 /** The stream of a call. */
-export interface Client {
+export interface Client extends Pick<Messages, "send"> {
   /** The client has left, or was cut off. */
   readonly destroyed: boolean;
   destroy(): unknown;
@@ -44,10 +45,8 @@ export interface Client {
 export interface Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
-  /** Checks the client's token again: a stream may outlast it. @throws ApiError */
-  identify(): Identity;
-  /** Reports that a user has logged in on this connection. */
-  loggedIn(token: string, identity: Identity): void;
+  /** Its identity, memory and rates. What it holds of a response is released when it ends. */
+  readonly admitted: AdmittedCall;
   readonly peer: Caller["peer"];
   /** The client sent `hasleader` (etcd's `WithRequireLeader`). */
   readonly needsLeader: boolean;
@@ -56,11 +55,6 @@ export interface Call {
   /** The same for a request that can take long: the maximum, unless the client has set one. */
   readonly longDeadlineMs: number;
   readonly client: Client;
-  /** The client that the memory of this call is charged to. */
-  readonly owner: MemoryClient;
-  /** Counts what the response takes, until the call ends. @throws ApiError OVERLOADED */
-  hold(bytes: number): void;
-  release(bytes: number): void;
 }
 
 /** The requests and responses of a call. The methods know no more of the transport. */
@@ -72,14 +66,34 @@ export interface Messages {
 }
 
 /** A method with its codecs, and what a transport must know to serve it. */
-export interface Method extends Signature {
+export interface Method extends Signature, MethodRules {
   /** The call changes something: if it fails unexpectedly, its outcome is unknown. */
   readonly mutates: boolean;
-  /** It needs no credentials. */
-  readonly isPublic: boolean;
-  /** Its requests and responses may go on for as long as the client likes. */
-  readonly isStream: boolean;
   readonly serve: (messages: Messages, call: Call) => Promise<void>;
+}
+
+/** In addition to the longest value, for keys and the fields of a message. */
+const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
+/** In addition to two keys. */
+const KEYS_OVERHEAD_BYTES = 8 * 1024;
+
+/** The maximum size of a request, by what it can contain. */
+const requestSizes: Readonly<Record<Declaration["holds"], MethodRules["requestBytesMax"]>> = {
+  values: ({ bodyBytesMax, valueBytesMax }) =>
+    Math.max(bodyBytesMax, valueBytesMax) + MESSAGE_OVERHEAD_BYTES,
+  keys: ({ keyBytesMax }) => 2 * keyBytesMax + KEYS_OVERHEAD_BYTES,
+  credentials: ({ headerBytesMax }) => headerBytesMax,
+};
+
+/** What the definition of a method must state. The flags are false by default. */
+export interface Declaration extends Partial<Pick<Method, "mutates" | "isOpenEnded" | "isLogin">> {
+  readonly access: Access;
+  /** The most that a request can contain. */
+  readonly holds: "values" | "keys" | "credentials";
+}
+
+function toRules({ holds, ...declared }: Declaration) {
+  return { mutates: false, isOpenEnded: false, requestBytesMax: requestSizes[holds], ...declared };
 }
 
 /** Methods by their gRPC path, `/package.Service/Method`. */
@@ -100,11 +114,7 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
 
 /** Authenticates the client again, for one request to the service. @throws ApiError */
 export function callerOf(call: Call): Caller {
-  return {
-    identity: call.identify(),
-    peer: call.peer,
-    deadlineMs: call.deadlineMs,
-  };
+  return call.admitted.caller(call.deadlineMs);
 }
 
 /** Responses up to this size are bounded by the number of calls alone. */
@@ -114,7 +124,7 @@ export const SMALL_RESPONSE_BYTES = 8_192;
 function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
   if (length <= SMALL_RESPONSE_BYTES) return;
   try {
-    call.hold(length);
+    call.admitted.holdResponse(length);
   } catch (error) {
     if (!mutates) throw error;
     const why = "the response doesn't fit in the memory for responses";
@@ -135,15 +145,12 @@ function isSendable(response: object): response is Sendable {
 export function unary<Request, Response extends object>(
   codecs: readonly [Message<Request>, Message<Response>],
   respond: (request: Request, call: Call) => Promise<Response | Uint8Array | Sendable> | Response,
-  options: Partial<Pick<Method, "mutates" | "isPublic" | "isStream">> = {},
+  declaration: Declaration,
 ): Method {
   return {
-    mutates: false,
-    isPublic: false,
-    isStream: false,
+    ...toRules(declaration),
     codecs,
     streams: "nothing",
-    ...options,
     serve: async (messages, call) => {
       const bytes = await messages.read();
       if (bytes === null) {
@@ -154,14 +161,17 @@ export function unary<Request, Response extends object>(
       const isEncoded = message instanceof Uint8Array;
       if (!isEncoded && isSendable(message)) return await message.send(messages);
       const encoded = isEncoded ? message : codecs[1].encode(message);
-      holdResponse(encoded, call, options.mutates === true);
+      holdResponse(encoded, call, declaration.mutates === true);
       const drained = messages.send(encoded);
       if (drained !== undefined) await drained;
     },
   };
 }
 
-/** Defines a method with any number of requests and responses. */
+/**
+ * Defines a method with any number of responses. `send` resolves when the client is ready for the
+ * next one. It encodes a response at once, so its caller needn't keep that in memory.
+ */
 export function streaming<Request, Response>(
   codecs: readonly [Message<Request>, Message<Response>],
   serve: (
@@ -169,22 +179,31 @@ export function streaming<Request, Response>(
     send: (response: Response) => Promise<void>,
     call: Call,
   ) => Promise<void>,
-  options: Partial<Pick<Method, "isStream" | "streams">> = {},
+  { streams, ...declaration }: Declaration & { readonly streams: "responses" | "both" },
 ): Method {
   return {
-    mutates: false,
-    isPublic: false,
-    isStream: true,
+    ...toRules(declaration),
     codecs,
-    streams: "both",
-    ...options,
+    streams,
     serve: (messages, call) =>
       serve(
         decodeAll(codecs[0], messages, call),
-        async (response) => await messages.send(codecs[1].encode(response)),
+        (response) => sendNext(codecs[1].encode(response), call),
         call,
       ),
   };
+}
+
+/** @throws ApiError OVERLOADED, or as `AdmittedCall.authorizeResponse` */
+async function sendNext(message: Uint8Array, { admitted, client }: Call): Promise<void> {
+  const heldBytes = message.length > SMALL_RESPONSE_BYTES ? message.length : 0;
+  if (heldBytes > 0) admitted.holdResponse(heldBytes);
+  const turn = admitted.nextResponse(message.length);
+  if (turn !== undefined) await turn;
+  if (client.destroyed) throw hasLeft();
+  admitted.authorizeResponse();
+  await client.send(message);
+  if (heldBytes > 0) admitted.releaseResponse(heldBytes);
 }
 
 async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call): AsyncGenerator<T> {

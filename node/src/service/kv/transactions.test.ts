@@ -91,7 +91,7 @@ interface Store extends AsyncDisposable {
 async function open(...flags: readonly string[]): Promise<Store> {
   const api = await makeApi(...flags);
   const { service } = api.setup;
-  const caller = { identity: service.gate.authenticate(api.bearer(), null), deadlineMs: 5000 };
+  const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 5000 };
   return {
     api,
     service,
@@ -251,7 +251,7 @@ test("a transaction needs rights to everything that any branch could touch", asy
   await using store = await open();
   const { api, service } = store;
   const run = (grants: Parameters<TestApi["bearer"]>[0], parts: Partial<Transaction>) => {
-    const identity = service.gate.authenticate(api.bearer(grants), null);
+    const identity = service.gate.authenticate(api.bearer(grants));
     return service.transactions.run({ identity, deadlineMs: 1000 }, txn(parts), asItIs);
   };
   const writer = [{ prefix: "app/", verbs: ["write"] as const }];

@@ -17,7 +17,7 @@ class Store implements AsyncDisposable {
     this.api = api;
     this.service = api.setup.service;
     this.caller = {
-      identity: this.service.gate.authenticate(api.bearer(), null),
+      identity: this.service.gate.authenticate(api.bearer()),
       deadlineMs: 5000,
     };
   }
@@ -180,10 +180,15 @@ test("an observer that is behind gets every leader and every value", async () =>
   await using store = await Store.open();
   const { signal } = new AbortController();
   await store.lock(10n, signal, "a1");
-  const observed = store.service.locks.observe({ caller: () => store.caller, signal }, name);
-  const next = async (): Promise<string> =>
-    Buffer.from((await observed.next()).value?.holder?.value() ?? []).toString();
-  assert.equal(await next(), "a1");
+  const [left, seen] = [new AbortController(), Array.of<string>()];
+  const [began, reads] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const waiter = { caller: () => store.caller, signal: left.signal };
+  const observing = store.service.locks.observe(waiter, name, async ({ holder }) => {
+    if (seen.push(Buffer.from(holder?.value() ?? []).toString()) === 5) left.abort();
+    began.resolve();
+    await reads.promise;
+  });
+  await began.promise;
   const second = store.lock(11n, signal, "b1");
   await store.waiting(1);
   for (const value of ["a2", "a2", "a3"]) await store.lock(10n, signal, value);
@@ -191,9 +196,7 @@ test("an observer that is behind gets every leader and every value", async () =>
   await second;
   await store.remove("job/b");
   await store.lock(12n, signal, "c1");
-  assert.deepEqual(
-    [await next(), await next(), await next(), await next()],
-    ["a2", "a3", "b1", "c1"],
-  );
-  await observed.return();
+  reads.resolve();
+  await assert.rejects(observing, { name: "AbortError" });
+  assert.deepEqual(seen, ["a1", "a2", "a3", "b1", "c1"]);
 });

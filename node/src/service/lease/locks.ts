@@ -11,7 +11,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { lockKeySuffix } from "@kvcluster/protocol";
-import { prefixEnd } from "../../kv/index.ts";
+import { nextKey, prefixEnd } from "../../kv/index.ts";
 import type { ReplicaPort } from "../../replica/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
 import { ApiError, toApiError } from "../api-error.ts";
@@ -85,6 +85,7 @@ const TEMPORARY: ReadonlySet<string> = new Set([
 ]);
 
 const noBytes = new Uint8Array(0);
+const PAGE = { limit: null, counts: false, delimiter: null, window: "retained" } as const;
 
 /** The server side of etcd's Lock and Election services. */
 export class Locks {
@@ -122,32 +123,47 @@ export class Locks {
    * @throws ApiError as `Keys.range`
    */
   async holderOf(caller: Caller, name: Uint8Array, revision: number | null): Promise<Holder> {
-    let first: KeyOfRange | null = null;
-    const at = await this.#scan(caller, { name, revision, stale: null, keysOnly: false }, (row) => {
-      if (row.metadata.createRevision < (first?.metadata.createRevision ?? Infinity)) first = row;
+    const seen: { first: QueueEntry | null } = { first: null };
+    const at = await this.#scan(caller, { name, revision, stale: null }, (row) => {
+      if (row.metadata.createRevision < (seen.first?.createRevision ?? Infinity))
+        seen.first = toEntry(row);
     });
-    return { holder: first, revision: at };
+    if (seen.first === null) return { holder: null, revision: at };
+    // Only now the value, so that no call holds one while it waits for the other pages.
+    const { key: start } = seen.first;
+    const page = { ...PAGE, start, from: start, end: nextKey(start), keysOnly: false };
+    const request = { ...page, revision: at, stale: { maxAgeMs: null } };
+    const { rows } = await this.#ports.keys.range(caller, request, asItIs);
+    return { holder: rows[0] ?? null, revision: at };
   }
 
   /**
-   * Yields the current leader, if there is one, and then each new leader and each new value.
+   * Reports the current leader, if there is one, and then each new leader and each new value. It
+   * keeps no value while it waits for `report`, or for the next change.
    * @throws ApiError REVISION_COMPACTED if the client is so slow that it would miss one
    */
-  async *observe(waiter: Waiter, name: Uint8Array): AsyncGenerator<Holder, void, void> {
-    let { holder, revision } = await this.holderOf(waiter.caller(), name, null);
-    if (holder !== null) yield { holder, revision };
-    const request = { range: queueOf(name), from: revision + 1, only: null };
+  async observe(
+    waiter: Waiter,
+    name: Uint8Array,
+    report: (leader: Holder) => Promise<void>,
+  ): Promise<void> {
+    const last: { key: Uint8Array | null; revision: number } = { key: null, revision: 0 };
+    const found = (leader: Holder): Promise<void> | undefined => {
+      last.key = leader.holder && toEntry(leader.holder).key;
+      last.revision = leader.revision;
+      return leader.holder === null ? undefined : report(leader);
+    };
+    await this.holderOf(waiter.caller(), name, null).then(found);
+    const request = { range: queueOf(name), from: last.revision + 1, only: null };
     for await (const change of this.#changes(waiter, request)) {
+      const { revision } = change;
       // The holder was read at this revision already.
-      if (change.revision <= revision) continue;
-      const isHolder = holder !== null && Buffer.compare(holder.key, change.key) === 0;
-      if (holder !== null && !isHolder) continue;
-      revision = change.revision;
-      holder =
-        isHolder && change.type === "put"
-          ? await change.current()
-          : (await this.holderOf(waiter.caller(), name, revision)).holder;
-      if (holder !== null) yield { holder, revision };
+      if (revision <= last.revision) continue;
+      const isHolder = last.key !== null && Buffer.compare(last.key, change.key) === 0;
+      if (last.key !== null && !isHolder) continue;
+      await (isHolder && change.type === "put"
+        ? change.current().then((holder) => found({ holder, revision }))
+        : this.holderOf(waiter.caller(), name, revision).then(found));
     }
   }
 
@@ -209,14 +225,14 @@ export class Locks {
   async #awaitHead(waiter: Waiter, { name, createRevision, key }: Joined): Promise<number | null> {
     for (;;) {
       waiter.signal.throwIfAborted();
-      const seen: { exists: boolean; before: KeyOfRange | null } = { exists: false, before: null };
+      const seen: { exists: boolean; before: QueueEntry | null } = { exists: false, before: null };
       // This node has applied the entry's key, and no key can be created before that one.
-      const reading = { name, revision: null, stale: { maxAgeMs: null }, keysOnly: true };
+      const reading = { name, revision: null, stale: { maxAgeMs: null } };
       const revision = await this.#scan(waiter.caller(), reading, (row) => {
         const created = row.metadata.createRevision;
         seen.exists ||= created === createRevision && Buffer.compare(row.key, key) === 0;
-        const isCloser = created > (seen.before?.metadata.createRevision ?? 0);
-        if (created < createRevision && isCloser) seen.before = row;
+        const isCloser = created > (seen.before?.createRevision ?? 0);
+        if (created < createRevision && isCloser) seen.before = toEntry(row);
       });
       if (!seen.exists) return null;
       if (seen.before === null) return revision;
@@ -302,20 +318,19 @@ export class Locks {
     {
       name,
       ...reading
-    }: Pick<Parameters<Keys["range"]>[1], "revision" | "stale" | "keysOnly"> & {
+    }: Pick<Parameters<Keys["range"]>[1], "revision" | "stale"> & {
       readonly name: Uint8Array;
     },
     visit: (row: KeyOfRange) => void,
   ): Promise<number> {
     const range = queueOf(name);
-    const options = { limit: null, counts: false, delimiter: null, window: "retained" } as const;
-    let request = { ...range, ...reading, ...options, from: range.start };
+    let request = { ...range, ...reading, ...PAGE, keysOnly: true, from: range.start };
     for (;;) {
       const { revision, more, rows } = await this.#ports.keys.range(caller, request, asItIs);
       for (const row of rows) visit(row);
       const last = rows.at(-1);
       if (!more || last === undefined) return revision;
-      request = { ...request, revision, from: Buffer.concat([last.key, Buffer.alloc(1)]) };
+      request = { ...request, revision, from: nextKey(last.key) };
     }
   }
 
@@ -335,6 +350,11 @@ export class Locks {
       close();
     }
   }
+}
+
+/** Copies the key, which would keep its whole page in memory. */
+function toEntry({ key, metadata }: KeyOfRange): QueueEntry {
+  return { key: new Uint8Array(key), createRevision: metadata.createRevision };
 }
 
 async function asItIs(page: RangePage): Promise<RangePage> {

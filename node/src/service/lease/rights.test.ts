@@ -10,7 +10,7 @@ const lease = 7n;
 function clientOf(api: TestApi, prefixes: readonly string[], verbs: Verb[] = ["read", "write"]) {
   const { gate, leases, keys, locks } = api.setup.service;
   const token = api.bearer(prefixes.map((prefix) => ({ prefix, verbs })));
-  const identity = { ...gate.authenticate(token, null), subject: prefixes.join() };
+  const identity = { ...gate.authenticate(token), subject: prefixes.join() };
   const caller = { identity, deadlineMs: 60_000 };
   const waiter = { caller: () => caller, signal: new AbortController().signal };
   const put = (key: string) =>

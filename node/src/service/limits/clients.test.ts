@@ -1,15 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ClientLimits } from "@kvcluster/protocol";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { CLIENTS_MAX, Clients, DELAYED_REJECTIONS_MAX, REJECTIONS_PER_SECOND } from "./clients.ts";
+import { FairShares } from "./fair-shares.ts";
+import type { Waits } from "./rate.ts";
 
 function makeClients(requestsInFlightMax = 1_000_000) {
   const clock = { nowMs: 5_000_000.25 };
   const lines: object[] = [];
   const clients = new Clients({
     requestsInFlightMax,
+    shares: new FairShares(() => clock.nowMs),
     nowMs: () => clock.nowMs,
     log: { info: (fields) => lines.push(fields) },
   });
@@ -28,7 +32,7 @@ function identityOf(subject: string, limits: ClientLimits = {}): Identity {
 function countUntilRejected(clients: Clients, identity: Identity): number {
   for (let count = 0; ; count += 1) {
     try {
-      clients.leave(clients.enter(identity), 0);
+      clients.leave(clients.enter(identity, true), true);
     } catch (error) {
       assert.ok(error instanceof ApiError);
       return count;
@@ -63,40 +67,40 @@ test("a rejection says when the next request is let in", () => {
   const { clients, clock } = makeClients();
   const flood = identityOf("flood", { requestsPerSecond: 2 });
   countUntilRejected(clients, flood);
-  const waitMs = waitOf(() => clients.enter(flood)) ?? 0;
+  const waitMs = waitOf(() => clients.enter(flood, true)) ?? 0;
   assert.equal(Math.round(waitMs), 500);
   clock.nowMs += waitMs;
-  clients.enter(flood);
+  clients.enter(flood, true);
 });
 
 test("all tokens of an identity have one limit, and no other identity shares it", () => {
   const { clients } = makeClients();
   const limits = { requestsPerSecond: 2 };
-  clients.enter(identityOf("a", limits));
-  clients.enter(identityOf("a", limits));
-  waitOf(() => clients.enter(identityOf("a", limits)));
-  clients.enter(identityOf("b", limits));
-  clients.enter({ issuer: "herea", subject: "", limits });
-  clients.enter({ issuer: "her", subject: "ea", limits });
+  clients.enter(identityOf("a", limits), true);
+  clients.enter(identityOf("a", limits), true);
+  waitOf(() => clients.enter(identityOf("a", limits), true));
+  clients.enter(identityOf("b", limits), true);
+  clients.enter({ issuer: "herea", subject: "", limits }, true);
+  clients.enter({ issuer: "her", subject: "ea", limits }, true);
 });
 
 test("bytes count once they are known, and the client waits until they are paid for", () => {
   const { clients, clock } = makeClients();
   const uploader = identityOf("uploader", { bytesPerSecond: 1000 });
-  clients.leave(clients.enter(uploader), 5000);
-  assert.equal(Math.round(waitOf(() => clients.enter(uploader)) ?? 0), 4000);
+  clients.count(clients.enter(uploader, true), 5000);
+  assert.equal(Math.round(waitOf(() => clients.enter(uploader, true)) ?? 0), 4000);
   clock.nowMs += 4000;
-  clients.leave(clients.enter(uploader), 0);
+  clients.leave(clients.enter(uploader, true), true);
 });
 
 test("requests in flight and watches are limited until they end", () => {
   const { clients } = makeClients();
   const busy = identityOf("busy", { requestsInFlight: 2, watches: 1 });
-  const first = clients.enter(busy);
-  clients.enter(busy);
-  waitOf(() => clients.enter(busy));
-  clients.leave(first, 0);
-  clients.enter(busy);
+  const first = clients.enter(busy, true);
+  clients.enter(busy, true);
+  waitOf(() => clients.enter(busy, true));
+  clients.leave(first, true);
+  clients.enter(busy, true);
   clients.openWatch(busy);
   waitOf(() => clients.openWatch(busy));
   clients.closeWatch(busy);
@@ -175,7 +179,7 @@ test("a flood of clients without limits leaves request slots for others", () => 
   const fill = (identity: Identity): number => {
     for (let count = 0; ; count += 1) {
       try {
-        clients.enter(identity);
+        clients.enter(identity, true);
       } catch (error) {
         assert.ok(error instanceof ApiError && error.code === "OVERLOADED");
         return count;
@@ -184,26 +188,52 @@ test("a flood of clients without limits leaves request slots for others", () => 
   };
   assert.equal(fill(identityOf("flood")), 800);
   assert.equal(fill(identityOf("second flood")), 160);
-  for (let i = 0; i < 40; i += 1) clients.enter(identityOf(`quiet ${i}`));
+  for (let i = 0; i < 40; i += 1) clients.enter(identityOf(`quiet ${i}`), true);
   assert.equal(fill(identityOf("one too many")), 0);
 });
 
-test("messages of a stream wait instead of being rejected, and never long", async (t) => {
+test("the streams of a client share its rate, however many there are", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { clients, clock } = makeClients();
+  const identity = identityOf("streams", { requestsPerSecond: 10 });
+  const client = clients.enter(identity, false);
+  let passed = 0;
+  for (let stream = 0; stream < 100; stream += 1) {
+    void Promise.resolve(clients.paceRequest(client, { ends: null })).then(() => {
+      passed += 1;
+    });
+  }
+  for (const expected of [10, 20, 30]) {
+    await nextTurn();
+    assert.equal(passed, expected);
+    clock.nowMs += 1000;
+    t.mock.timers.tick(1000);
+  }
+});
+
+test("a small response doesn't wait behind a large one, but small ones are limited too", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients } = makeClients();
-  const stream = identityOf("stream", { requestsPerSecond: 10 });
-  for (let i = 0; i < 10; i += 1) await clients.pace(stream, 1);
-  let passed = 0;
-  const count = (): void => {
-    passed += 1;
-  };
-  const all = Array.from({ length: 100 }, () => clients.pace(stream, 1).then(count));
-  t.mock.timers.tick(99);
-  await Promise.resolve();
-  assert.equal(passed, 0);
-  t.mock.timers.tick(901);
-  await Promise.all(all);
-  waitOf(() => clients.enter(stream));
+  const client = clients.enter(identityOf("streams", { bytesPerSecond: 1000 }), false);
+  const waits = (bytes: number) => clients.paceBytes(client, bytes, { ends: null }) !== undefined;
+  assert.deepEqual([waits(1_000_000), waits(1000)], [false, true]);
+  const small = Array.from({ length: 12 }, () => waits(100));
+  assert.equal(small.indexOf(true), 11);
+});
+
+test("a stream that ends while it waits doesn't use its client's rate", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { clients, clock } = makeClients();
+  const identity = identityOf("streams", { bytesPerSecond: 1000 });
+  const client = clients.enter(identity, false);
+  const waits: Waits = { ends: null };
+  await clients.paceBytes(client, 2000, waits);
+  const waiting = clients.paceBytes(client, 1_000_000, waits);
+  for (const end of waits.ends ?? []) end();
+  await waiting;
+  clock.nowMs += 1000;
+  t.mock.timers.tick(1000);
+  clients.enter(identity, true);
 });
 
 test("clients that use nothing are forgotten when there are too many", () => {
@@ -212,21 +242,21 @@ test("clients that use nothing are forgotten when there are too many", () => {
   const watcher = identityOf("watcher", limits);
   clients.openWatch(watcher);
   for (let i = 0; i < 3 * CLIENTS_MAX; i += 1) {
-    clients.leave(clients.enter(identityOf(`client ${i}`, limits)), 0);
+    clients.leave(clients.enter(identityOf(`client ${i}`, limits), true), true);
     assert.ok(clients.size <= CLIENTS_MAX);
   }
   waitOf(() => clients.openWatch(watcher));
   clock.nowMs += 1000;
   const before = clients.size;
-  for (let i = before; i <= CLIENTS_MAX; i += 1) clients.enter(identityOf(`busy ${i}`));
+  for (let i = before; i <= CLIENTS_MAX; i += 1) clients.enter(identityOf(`busy ${i}`), true);
   assert.ok(clients.size < CLIENTS_MAX);
 });
 
 test("rejections are counted by limit, and logged with their client a few times a second", () => {
   const { clients, lines } = makeClients();
   const flood = identityOf("flood", { requestsPerSecond: 1 });
-  clients.enter(flood);
-  for (let i = 0; i < 100; i += 1) waitOf(() => clients.enter(flood));
+  clients.enter(flood, true);
+  for (let i = 0; i < 100; i += 1) waitOf(() => clients.enter(flood, true));
   assert.equal(clients.rejected.get("requestsPerSecond"), 100);
   assert.equal(clients.rejected.get("watches"), 0);
   assert.equal(lines.length, 10);
@@ -238,7 +268,7 @@ test("rejections of a flood are delayed, a limited number at a time", async () =
   const { clients } = makeClients();
   const delayOf = (subject: string): Promise<number> | undefined => {
     try {
-      for (;;) clients.enter(identityOf(subject, { requestsInFlight: 1 }));
+      for (;;) clients.enter(identityOf(subject, { requestsInFlight: 1 }), true);
     } catch (error) {
       assert.ok(error instanceof ApiError);
       return error.extras.delay;

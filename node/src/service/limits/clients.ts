@@ -13,14 +13,19 @@ import {
 } from "@kvcluster/protocol";
 import { ApiError, type ApiErrorExtras } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
+import type { FairShares } from "./fair-shares.ts";
 import { LineLimit } from "./logging-rate.ts";
+import { Rate, WAIT_MS_MIN, type Waits } from "./rate.ts";
 
 /** With this many clients in memory, those without requests and watches are evicted. */
 export const CLIENTS_MAX = 16_384;
 /** The burst size is what the rate allows in this time. */
 const BURST_MS = 1000;
-/** A shorter wait isn't worth a rejection. */
-const WAIT_MS_MIN = 1;
+/**
+ * Messages up to this size, such as the responses to lease renewals, wait only for each other.
+ * Behind a large watch event, the lease could expire.
+ */
+const SMALL_MESSAGE_BYTES = 128;
 /**
  * Requests that a client can have in flight for each free slot. One client alone gets four fifths
  * of all slots, two get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
@@ -48,7 +53,10 @@ const noLimits: ClientLimits = {};
 export interface ClientUsage {
   readonly identity: Identity;
   limits: ClientLimits;
+  /** In flight. */
   requests: number;
+  /** Those, and its open streams. */
+  calls: number;
   watches: number;
   /** Tracked only if the client has a lease limit. Some may have expired. */
   readonly leases: Set<bigint>;
@@ -58,14 +66,12 @@ export interface ClientUsage {
   leasesCheckedMs: number;
   /** The size that triggers the next check, because a limit may exceed what fits in memory. */
   leasesCheckedFrom: number;
-  /**
-   * When all requests so far would have been sent at the client's rate. It's all that has to be
-   * remembered of them (generic cell rate algorithm, ITU-T I.371).
-   */
-  requestsEndMs: number;
-  /** The same for bytes. */
-  bytesEndMs: number;
-  /** The same for rejections. */
+  readonly requestRate: Rate;
+  readonly byteRate: Rate;
+  readonly smallMessageRate: Rate;
+  /** Its share of the node's time. */
+  readonly share: Rate;
+  /** When its rejections so far would have been sent at their allowed rate. */
   rejectionsEndMs: number;
   /** This and the next two count from when the client was first seen. */
   requestsServed: number;
@@ -76,6 +82,7 @@ export interface ClientUsage {
 export interface ClientsPorts {
   /** For all clients together. */
   readonly requestsInFlightMax: number;
+  readonly shares: FairShares;
   /** Monotonic. */
   readonly nowMs: () => number;
   readonly log: { info(fields: object, message: string): void };
@@ -117,56 +124,64 @@ export class Clients {
   }
 
   /**
-   * Admits a request. A rejected request doesn't count against the limits.
-   * @returns the value to pass to `leave` when the response is sent
+   * Admits a call. A rejected one doesn't count against the limits.
+   * @param isInFlight it takes a request slot until it ends
+   * @returns the value to pass to `leave` at its end
    * @throws ApiError LIMIT_REACHED, OVERLOADED
    */
-  enter(identity: Identity): ClientUsage {
+  enter(identity: Identity, isInFlight: boolean): ClientUsage {
     const client = this.#find(identity);
-    const { requestsInFlight, requestsPerSecond, bytesPerSecond } = client.limits;
+    const { requestsInFlight } = client.limits;
     if (requestsInFlight !== undefined && client.requests >= requestsInFlight) {
       throw this.#rejection(client, "requestsInFlight");
     }
     this.#checkShare(client);
-    if (bytesPerSecond !== undefined) {
-      const waitMs = client.bytesEndMs - BURST_MS - this.#ports.nowMs();
-      if (waitMs >= WAIT_MS_MIN) throw this.#rejection(client, "bytesPerSecond", waitMs);
-    }
-    if (requestsPerSecond !== undefined) {
-      const nowMs = this.#ports.nowMs();
-      const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
-      const waitMs = endMs - BURST_MS - nowMs;
-      if (waitMs >= WAIT_MS_MIN) throw this.#rejection(client, "requestsPerSecond", waitMs);
-      client.requestsEndMs = endMs;
-    }
-    client.requests += 1;
+    const bytesWaitMs = client.byteRate.waitMs();
+    if (bytesWaitMs >= WAIT_MS_MIN) throw this.#rejection(client, "bytesPerSecond", bytesWaitMs);
+    const waitMs = client.requestRate.waitMs(1);
+    if (waitMs >= WAIT_MS_MIN) throw this.#rejection(client, "requestsPerSecond", waitMs);
+    client.requestRate.add(1);
     client.requestsServed += 1;
-    this.#requests += 1;
+    client.calls += 1;
+    if (isInFlight) this.#countInFlight(client, 1);
     return client;
   }
 
-  /** @param bytes of the request and its response */
-  leave(client: ClientUsage, bytes: number): void {
-    client.requests -= 1;
-    this.#requests -= 1;
-    this.#count(client, bytes);
+  /** @param isInFlight as it was given to `enter` */
+  leave(client: ClientUsage, isInFlight: boolean): void {
+    client.calls -= 1;
+    if (isInFlight) this.#countInFlight(client, -1);
   }
 
-  /**
-   * Admits one of many requests on a stream. A rejection would end the others, so it waits until
-   * its client may send it, for a second at most.
-   */
-  async pace(identity: Identity, bytes: number): Promise<void> {
-    const client = this.#find(identity);
+  /** Counts bytes that the client has sent or received. */
+  count(client: ClientUsage, bytes: number): void {
+    client.bytesServed += bytes;
+    client.byteRate.add(bytes);
+  }
+
+  /** Counts a further request on a stream. Returns a promise to wait for if it's too early. */
+  paceRequest(client: ClientUsage, waits: Waits): Promise<void> | undefined {
     client.requestsServed += 1;
-    this.#count(client, bytes);
-    const { requestsPerSecond } = client.limits;
-    if (requestsPerSecond === undefined) return;
-    const nowMs = this.#ports.nowMs();
-    const endMs = endAfter(client.requestsEndMs, nowMs, 1 / requestsPerSecond);
-    client.requestsEndMs = Math.min(endMs, nowMs + 2 * BURST_MS);
-    const waitMs = client.requestsEndMs - BURST_MS - nowMs;
-    if (waitMs >= WAIT_MS_MIN) await wait(waitMs);
+    return client.requestRate.take(1, waits);
+  }
+
+  /** Counts a response on a stream. Returns a promise to wait for if it's too early. */
+  paceBytes(client: ClientUsage, bytes: number, waits: Waits): Promise<void> | undefined {
+    if (bytes <= SMALL_MESSAGE_BYTES) {
+      this.count(client, bytes);
+      return client.smallMessageRate.take(bytes, waits);
+    }
+    client.bytesServed += bytes;
+    return client.byteRate.take(bytes, waits);
+  }
+
+  /** Applies an identity's current limits to its open streams. */
+  updateLimits(identity: Identity): void {
+    this.#find(identity);
+  }
+
+  shareOf(identity: Identity): Rate {
+    return this.#find(identity).share;
   }
 
   /**
@@ -235,11 +250,9 @@ export class Clients {
     client.leasesCheckedFrom = Math.max(LEASES_CHECKED_MIN, 2 * client.leases.size);
   }
 
-  #count(client: ClientUsage, bytes: number): void {
-    client.bytesServed += bytes;
-    const { bytesPerSecond } = client.limits;
-    if (bytesPerSecond === undefined) return;
-    client.bytesEndMs = endAfter(client.bytesEndMs, this.#ports.nowMs(), bytes / bytesPerSecond);
+  #countInFlight(client: ClientUsage, change: 1 | -1): void {
+    client.requests += change;
+    this.#requests += change;
   }
 
   /** @throws ApiError OVERLOADED if the remaining slots are kept for other clients */
@@ -270,7 +283,7 @@ export class Clients {
   /** The delay is at most a second. The client's burst makes up for that time. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
-    const endMs = endAfter(client.rejectionsEndMs, nowMs, 1 / REJECTIONS_PER_SECOND);
+    const endMs = Math.max(client.rejectionsEndMs, nowMs) + 1000 / REJECTIONS_PER_SECOND;
     client.rejectionsEndMs = Math.min(endMs, nowMs + 2 * BURST_MS);
     const waitMs = client.rejectionsEndMs - BURST_MS - nowMs;
     if (waitMs < WAIT_MS_MIN || this.#delayedRejections >= DELAYED_REJECTIONS_MAX) return {};
@@ -287,16 +300,21 @@ export class Clients {
     // Building and hashing the name costs more than the rest of `enter`.
     if (this.#last?.identity !== identity) this.#last = { identity, name: clientKey(identity) };
     const { name } = this.#last;
-    const known = this.#known.get(name);
-    if (known !== undefined) {
-      known.limits = limits;
-      return known;
-    }
+    const client = this.#known.get(name) ?? this.#add(name, identity);
+    if (client.limits !== limits) setLimits(client, limits);
+    return client;
+  }
+
+  #add(name: string, identity: Identity): ClientUsage {
     if (this.#known.size >= this.#forgetAt) this.#forget();
+    const { nowMs, shares } = this.#ports;
+    const rate = (): Rate => new Rate(BURST_MS, nowMs);
     const client = {
-      ...{ identity, limits, requests: 0, watches: 0, leases: new Set<bigint>(), grants: 0 },
+      ...{ identity, limits: noLimits, requests: 0, calls: 0, watches: 0 },
+      ...{ leases: new Set<bigint>(), grants: 0 },
       ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: LEASES_CHECKED_MIN },
-      ...{ requestsEndMs: 0, bytesEndMs: 0, rejectionsEndMs: 0 },
+      ...{ requestRate: rate(), byteRate: rate(), smallMessageRate: rate() },
+      ...{ share: shares.createShare(), rejectionsEndMs: 0 },
       ...{ requestsServed: 0, bytesServed: 0, rejected: 0 },
     };
     this.#known.set(name, client);
@@ -305,12 +323,11 @@ export class Clients {
 
   /** Clients that are rate-limited or have leases are evicted last, because that resets them. */
   #forget(): void {
-    const nowMs = this.#ports.nowMs();
     for (const keepsLimited of [true, false]) {
       for (const [name, client] of this.#known) {
-        const isWaiting = Math.max(client.requestsEndMs, client.bytesEndMs) > nowMs;
+        const isWaiting = client.requestRate.isInUse || client.byteRate.isInUse;
         const isLimited = isWaiting || client.leases.size > 0;
-        const isUsed = client.requests > 0 || client.watches > 0 || client.grants > 0;
+        const isUsed = client.calls > 0 || client.watches > 0 || client.grants > 0;
         if (!isUsed && !(isLimited && keepsLimited)) this.#known.delete(name);
       }
       if (this.#known.size <= CLIENTS_MAX / 2) break;
@@ -318,6 +335,13 @@ export class Clients {
     // Each of the others has a request or a watch, and both are limited.
     this.#forgetAt = Math.max(CLIENTS_MAX, 2 * this.#known.size);
   }
+}
+
+function setLimits(client: ClientUsage, limits: ClientLimits): void {
+  client.limits = limits;
+  client.requestRate.perSecond = limits.requestsPerSecond ?? Number.POSITIVE_INFINITY;
+  client.byteRate.perSecond = limits.bytesPerSecond ?? Number.POSITIVE_INFINITY;
+  client.smallMessageRate.perSecond = client.byteRate.perSecond;
 }
 
 function describe(client: ClientUsage): LimitedClient {
@@ -333,10 +357,6 @@ function describe(client: ClientUsage): LimitedClient {
 /** Identifies a client. The length keeps clients of different issuers from having the same key. */
 export function clientKey({ issuer, subject }: Identity): string {
   return `${issuer.length} ${issuer}${subject}`;
-}
-
-function endAfter(endMs: number, nowMs: number, seconds: number): number {
-  return Math.max(endMs, nowMs) + seconds * 1000;
 }
 
 const limitWords: Readonly<Record<ClientLimitName, string>> = {

@@ -19,7 +19,7 @@ import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { Semaphore } from "./semaphore.ts";
 
-/** The client that memory is charged to. null: all unauthenticated clients together. */
+/** The client that memory is charged to. null: all clients without any permission together. */
 export type MemoryClient = Pick<Identity, "issuer" | "subject"> | null;
 
 /** The current use and the limits of one kind, in bytes. */
@@ -192,11 +192,15 @@ export class MemoryKind {
    * @throws ApiError OVERLOADED; nothing is reserved then
    */
   reserve(client: MemoryClient, bytes: number, heldBytes = 0): void {
-    if (this.tryReserve(client, bytes, heldBytes)) return;
+    if (!this.tryReserve(client, bytes, heldBytes)) throw this.exhausted(client);
+  }
+
+  /** The error for a reservation that has failed. */
+  exhausted(client: MemoryClient): ApiError {
     const pool = this.#poolOf(client);
     const what = `not enough memory for this ${this.#authenticated.kind}`;
     const own = `this client holds ${pool.accountOf(client).bytes} of ${pool.bytes} bytes in use`;
-    throw new ApiError("OVERLOADED", `${what}: ${own} (limits.memoryBudgetBytes)`);
+    return new ApiError("OVERLOADED", `${what}: ${own} (limits.memoryBudgetBytes)`);
   }
 
   /** Like `reserve`, but returns false instead of throwing. */

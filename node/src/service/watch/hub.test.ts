@@ -32,7 +32,7 @@ async function open(...flags: readonly string[]): Promise<Store> {
   const api = await makeApi(...flags);
   const { service } = api.setup;
   const { keys, watches } = service;
-  const caller = { identity: service.gate.authenticate(api.bearer(), null), deadlineMs: 2000 };
+  const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 2000 };
   const condition = { type: "none" } as const;
   return {
     api,
@@ -263,7 +263,7 @@ test("a watch ends when its caller loses the right to read, or the node shuts do
   await using store = await open();
   const watch = await store.open({ range: under("a") });
   const { gate } = store.service;
-  const other = gate.authenticate(store.api.bearer([{ prefix: "b/", verbs: ["read"] }]), null);
+  const other = gate.authenticate(store.api.bearer([{ prefix: "b/", verbs: ["read"] }]));
   await assert.rejects(watch.next({ ...store.caller, identity: other }), { code: "FORBIDDEN" });
   const waiting = watch.next(store.caller);
   setImmediate(() => store.service.watches.close());
@@ -285,7 +285,7 @@ for (const flag of ["--limits.watchesMax=100", "--limits.memoryBudgetBytes=41943
     );
     assert.ok(opened.length >= 80);
     memory.streams.reserve(store.caller.identity, 10_000);
-    const identity = { ...gate.authenticate(store.api.bearer(), null), subject: "other" };
+    const identity = { ...gate.authenticate(store.api.bearer()), subject: "other" };
     const request = { range: everything, from: null, only: null };
     opened.push(await watches.open({ ...store.caller, identity }, request));
     for (const watch of opened) watch.close();

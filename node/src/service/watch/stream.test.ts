@@ -8,14 +8,19 @@ import type { WatchClient, WatchEncoder } from "./stream.ts";
 /** A stream whose encoder logs its messages. Each event has one byte, and a batch has two. */
 function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
   const { gate, watches } = api.setup.service;
-  const caller = { identity: gate.authenticate(api.bearer(), null), deadlineMs: 2_000 };
+  const caller = { identity: gate.authenticate(api.bearer()), deadlineMs: 2_000 };
   const connection = {
     destroyed: false,
     destroy: () => {
       connection.destroyed = true;
     },
   };
-  const client = { connection, owner: null, authenticate: () => caller, reauthenticateMs: 0 };
+  const client = {
+    connection,
+    owner: null,
+    authenticate: () => caller,
+    nextResponse: () => undefined,
+  };
   const stream = watches.stream({ ...client, ...overrides });
   const sent: string[] = [];
   const control = { unreadable: "", written: undefined as Promise<void> | undefined };
@@ -122,7 +127,6 @@ test("an expired token ends the delivery once the credentials are checked again"
       if (isExpired) throw new ApiError("TOKEN_EXPIRED", "");
       return caller;
     },
-    reauthenticateMs: 600_000,
   });
   const ended = assert.rejects(deliver(), { code: "TOKEN_EXPIRED" });
   await write(api, "a");

@@ -32,10 +32,13 @@ export interface WatchClient {
   readonly connection: { readonly destroyed: boolean; destroy(): unknown };
   /** The client that unread events are charged to. */
   readonly owner: MemoryClient;
-  /** Checks the client's credentials again. @throws ApiError if they're no longer valid */
+  /**
+   * Checks the client's credentials again. The identity is the same object until policies change.
+   * @throws ApiError if they're no longer valid
+   */
   authenticate(): Caller;
-  /** How long the result of `authenticate` is reused. 0: it's called for each page of changes. */
-  readonly reauthenticateMs: number;
+  /** Waits until the client may have a message of this size. */
+  nextResponse(bytes: number): Written;
 }
 
 /** The events of one write. `events[i]` encodes `changes[first + i]`. */
@@ -54,7 +57,7 @@ export interface EventBatch<Event> {
 /** Events that don't fit in memory together. */
 export interface EventSource<Event> {
   /** Reads the events anew, and passes them to `visit` one batch at a time. */
-  read(visit: (events: Event[]) => Written): Promise<void>;
+  read(purpose: "measure" | "send", visit: (events: Event[]) => Written): Promise<void>;
 }
 
 /** An API's wire format for one watch. */
@@ -105,8 +108,8 @@ export class WatchStream {
   readonly #ended = Promise.withResolvers<void>();
   readonly #unsubscribe: () => void = ignore;
   #timer: NodeJS.Timeout | undefined;
-  #caller: Caller | null = null;
-  #authenticatedAtMs = 0;
+  /** The identity with which the current page was authorized. */
+  #authorized: Caller["identity"] = null;
   #isClosed = false;
   /** A part of a revision has been sent. Any other message now would make clients lose events. */
   #isInRevision = false;
@@ -251,7 +254,8 @@ export class WatchStream {
       if (!this.#isOpen || encoder === undefined) break;
       this.#ready.delete(watch);
       this.#current = watch;
-      const caller = this.#currentCaller();
+      const caller = this.#client.authenticate();
+      this.#authorized = caller.identity;
       try {
         const page = await this.#ports.hub.read(watch, caller);
         if (page.changes.length > 0)
@@ -267,6 +271,8 @@ export class WatchStream {
     const send = (): Written => {
       if (this.#client.connection.destroyed) throw error;
       if (watch.isClosed || this.#isClosed) return undefined;
+      // Invalid credentials end the whole stream.
+      this.#client.authenticate();
       watch.close();
       return encoder.sendFailure(error);
     };
@@ -284,8 +290,7 @@ export class WatchStream {
   /** Authorizes each watch again, and reports its progress. */
   async #checkAll(): Promise<void> {
     if (this.#watches.size === 0) return;
-    this.#caller = null;
-    const caller = this.#currentCaller();
+    const caller = this.#client.authenticate();
     for (const [watch, encoder] of this.#watches) {
       if (!this.#isOpen) return;
       try {
@@ -314,13 +319,11 @@ export class WatchStream {
     return this.#isOpen && !watch.isClosed;
   }
 
-  #currentCaller(): Caller {
-    const nowMs = performance.now();
-    if (this.#caller === null || nowMs - this.#authenticatedAtMs >= this.#client.reauthenticateMs) {
-      this.#caller = this.#client.authenticate();
-      this.#authenticatedAtMs = nowMs;
-    }
-    return this.#caller;
+  /** Policies may have changed while the page was read, or while the client didn't read. */
+  #reauthorize(watch: Watch): void {
+    const caller = this.#client.authenticate();
+    if (caller.identity !== this.#authorized) this.#ports.hub.authorize(watch, caller);
+    this.#authorized = caller.identity;
   }
 
   /** Sends a page and its rest. */
@@ -345,8 +348,9 @@ export class WatchStream {
     for (let first = 0; first < changes.length && this.#continues(watch); ) {
       const events: unknown[] = [];
       const toBatch = (): EventBatch<unknown> => this.#toBatch(events, page, first);
+      let bytes = 0;
       try {
-        await this.#fill(events, encoder, { changes, first });
+        bytes = await this.#fill(events, encoder, { changes, first });
       } catch (error) {
         // The client still gets the complete revisions before the change that can't be read.
         while (events.length > 0 && toBatch().isPartial) events.pop();
@@ -362,6 +366,8 @@ export class WatchStream {
         await this.#sendLong(watch, encoder, { changes: long, revision, rest: page.rest });
       } else {
         first += events.length;
+        const turn = this.#client.nextResponse(bytes);
+        if (turn !== undefined) await turn;
         await this.#send(watch, encoder, batch);
       }
       this.#ports.buffers.release(this.#client.connection);
@@ -375,12 +381,12 @@ export class WatchStream {
     return { events, changes, first, revision, isContinued: this.#isInRevision, isPartial };
   }
 
-  /** Reads the events of one batch, and reserves memory for them. */
+  /** Reads the events of one batch, reserves memory for them, and returns their size. */
   async #fill(
     events: unknown[],
     encoder: Encoder,
     { changes, first }: Pick<EventBatch<unknown>, "changes" | "first">,
-  ): Promise<void> {
+  ): Promise<number> {
     const { connection, owner } = this.#client;
     const { buffers } = this.#ports;
     const { batchBytes, unreservedBytesMax } = encoder;
@@ -394,8 +400,9 @@ export class WatchStream {
         await buffers.reserve(connection, owner, bytes);
         for (const one of changes.slice(first, at)) await encoder.addEvent(events, one);
       }
-      if (bytes >= batchBytes) return;
+      if (bytes >= batchBytes) break;
     }
+    return bytes;
   }
 
   /** Writes through the scheduler, so that thousands of streams don't delay Raft's heartbeats. */
@@ -403,6 +410,7 @@ export class WatchStream {
     return this.#ports.sends.run(() => {
       // The watch may have been closed meanwhile, and another one may have its ID.
       if (!this.#continues(watch)) return undefined;
+      this.#reauthorize(watch);
       const written = encoder.sendEvents(batch);
       this.#isInRevision = batch.isPartial;
       // The reservation covers one copy, and the connection now has it.
@@ -414,14 +422,18 @@ export class WatchStream {
   /** Sends a page and its rest as one message, with one batch in memory at a time. */
   async #sendLong(watch: Watch, encoder: Encoder, page: WatchPage): Promise<void> {
     if (!this.#continues(watch)) return;
-    const read: EventSource<unknown>["read"] = async (visit) => {
+    const read: EventSource<unknown>["read"] = async (purpose, visit) => {
       for await (const { changes } of pagesFrom(page)) {
         for (let first = 0; first < changes.length; ) {
           const events: unknown[] = [];
           this.#ports.buffers.release(this.#client.connection);
-          await this.#fill(events, encoder, { changes, first });
+          const bytes = await this.#fill(events, encoder, { changes, first });
           first += events.length;
-          await this.#ports.sends.run(() => visit(events.splice(0)));
+          await this.#client.nextResponse(purpose === "send" ? bytes : 0);
+          await this.#ports.sends.run(() => {
+            this.#reauthorize(watch);
+            return visit(events.splice(0));
+          });
         }
       }
     };

@@ -7,7 +7,7 @@ import { pino } from "pino";
 import { createHttpServer } from "../../../src/api/http/create.ts";
 import type { ApiServer, ServerSetup } from "../../../src/api/http/http-server.ts";
 import { openAuditLog } from "../../../src/auth/audit/open-audit.ts";
-import { openAuth } from "../../../src/auth/index.ts";
+import { type Auth, openAuth } from "../../../src/auth/index.ts";
 import { type Config, loadConfig, tuningRules } from "../../../src/config/index.ts";
 import { Service } from "../../../src/service/index.ts";
 import type { CertificateSource } from "../../../src/tls/index.ts";
@@ -24,12 +24,13 @@ export interface TestApi extends AsyncDisposable {
   readonly node: MemoryNode;
   readonly peers: ScriptedPeers;
   readonly config: Config;
+  readonly auth: Auth;
   /** Lines that were logged, as JSON. */
   readonly logged: string[];
   /** Codes of finished requests. */
   readonly finished: string[];
   /** An Authorization header with these grants; everything by default. */
-  bearer(grants?: readonly Grant[]): string;
+  bearer(grants?: readonly Grant[], subject?: string): string;
   /** Sends with a token for everything, unless `headers.authorization` is given. */
   send(options: InjectOptions): Promise<LightMyRequestResponse>;
 }
@@ -119,9 +120,9 @@ export async function makeApiWith(
     logger,
     certificate,
   });
-  const bearer = (grants: readonly Grant[] = everything): string => {
+  const bearer = (grants: readonly Grant[] = everything, sub = "test"): string => {
     const seconds = Math.floor(Date.now() / 1000);
-    const claims = { iss: ISSUER, aud: AUDIENCE, sub: "test", exp: seconds + 600, kv: grants };
+    const claims = { iss: ISSUER, aud: AUDIENCE, sub, exp: seconds + 600, kv: grants };
     return `Bearer ${signToken({ algorithm: "HS256", secret }, claims)}`;
   };
   const everyone = bearer();
@@ -131,6 +132,7 @@ export async function makeApiWith(
     node,
     peers,
     config,
+    auth,
     logged,
     finished,
     bearer,

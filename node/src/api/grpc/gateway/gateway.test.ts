@@ -46,7 +46,7 @@ test("over TLS, a certificate identifies clients of any protocol, but not browse
   const tls = { host: "127.0.0.1", port: Number(server.address.split(":")[1]), ca: ca.cert };
   for (const alpn of [{}, { ALPNProtocols: ["http/1.1"] }]) {
     using client = new GatewayClient(connectTls({ ...tls, ...pair, ...alpn }));
-    assert.equal((await client.call("auth/status", { padding: largeValue })).enabled, true);
+    assert.equal((await client.call("auth/status", { padding: "x".repeat(20_000) })).enabled, true);
   }
   using anonymous = new GatewayClient(connectTls(tls));
   assert.equal((await anonymous.call("auth/status")).message, "etcdserver: user name is empty");

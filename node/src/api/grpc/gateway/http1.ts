@@ -113,6 +113,7 @@ class Http1Exchange implements Exchange {
   }
 
   tick(elapsedMs: number): void {
+    this.#listener?.tick?.(elapsedMs);
     if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
     else this.abort();
   }

@@ -51,10 +51,10 @@ export class JsonCall extends CallStream {
   /** The last conversion that is queued or running. It never rejects. */
   #converting: Promise<void> = Promise.resolve();
 
-  constructor(exchange: Exchange, setup: JsonCallSetup, onClosed: () => void) {
-    const { messageBytesMax, partsMax, budget, method } = setup;
+  constructor(exchange: Exchange, setup: JsonCallSetup) {
+    const { messageBytesMax, partsMax, method } = setup;
     const reader = new JsonReader(Math.ceil(messageBytesMax * JSON_BYTES_PER_BYTE), partsMax);
-    super(exchange, { reader, budget }, onClosed);
+    super(exchange, reader, setup);
     this.#exchange = exchange;
     this.#setup = setup;
     this.#reader = reader;
@@ -92,7 +92,6 @@ export class JsonCall extends CallStream {
   beginMessage(bytes: number, wireBytes?: number): void {
     const writer = new JsonWriter(this.#method.codecs[1]);
     this.#outgoing = { writer, bytes, wireBytes, convertedBytes: 0 };
-    this.bytes += bytes;
   }
 
   /** Resolves when the part has been converted, because its caller accounts for it until then. */
@@ -100,6 +99,7 @@ export class JsonCall extends CallStream {
     const message = this.#outgoing;
     if (message === null) throw new Error("no message has begun");
     if (part.length === 0 && message.bytes > 0) return undefined;
+    this.admitted.count(part.length);
     const converted = this.#converting.then(async () => {
       // etcd3gw parses each chunk of a stream as one message, and a chunk begins with its length.
       if (this.#isStream && part.length === message.bytes && part.length > STEP_BYTES) {

@@ -4,7 +4,8 @@ import type { Service } from "../../../service/index.ts";
 import { ETCD_VERSION, statusCodes } from "../../rpc/index.ts";
 import type { RequestHeaders } from "../http2/index.ts";
 
-const methodsByRoute: ReadonlyMap<string, string> = new Map(
+/** The gRPC path of each route below `/v3/`. */
+export const methodsByRoute: ReadonlyMap<string, string> = new Map(
   Object.entries({
     "etcdserverpb.KV": {
       "kv/range": "Range",

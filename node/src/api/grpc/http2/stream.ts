@@ -17,6 +17,8 @@ export interface StreamListener {
   received(piece: Buffer, isLast?: boolean): void;
   /** The request is complete. */
   ended(): void;
+  /** Time has passed. */
+  tick?(elapsedMs: number): void;
   /** The stream takes more of the response. */
   drained(): void;
   /** Both sides have ended, or one has reset the stream, or the connection is gone. */
@@ -165,6 +167,7 @@ export class Stream implements ServerStream {
   }
 
   tick(elapsedMs: number): void {
+    this.listener?.tick?.(elapsedMs);
     // Compared before it's raised, because only a part of the first interval was idle.
     if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
     else this.reset(this.#isSending ? errorCodes.internal : errorCodes.none);

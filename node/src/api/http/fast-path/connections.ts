@@ -27,15 +27,12 @@ export interface PlainPorts {
   readonly headBytesMax: number;
   /** Responds to a request, now or later. */
   readonly serve: (request: PlainRequest, response: PlainResponse, socket: Socket) => Exchange;
-  /** Reserves memory until the exchange ends. False when there is none left. */
-  readonly reserve: (exchange: Exchange, bytes: number) => boolean;
 }
 
 export class PlainConnections {
   readonly server: Server;
   readonly headBytesMax: number;
   readonly serve: PlainPorts["serve"];
-  readonly reserve: PlainPorts["reserve"];
   /** Header lines of a response that keeps the connection open. */
   readonly keepAliveHeaders: string;
   /** An unused connection is closed after so long. */
@@ -45,11 +42,10 @@ export class PlainConnections {
   #heldMs = 0;
 
   /** Replaces node:http's own listener. Those that are added later aren't affected. */
-  constructor(server: Server, { needsCertificate, headBytesMax, serve, reserve }: PlainPorts) {
+  constructor(server: Server, { needsCertificate, headBytesMax, serve }: PlainPorts) {
     this.server = server;
     this.headBytesMax = Math.min(headBytesMax, PLAIN_HEAD_BYTES_MAX);
     this.serve = serve;
-    this.reserve = reserve;
     const { keepAliveTimeout, keepAliveTimeoutBuffer, timeout } = server;
     const seconds = Math.floor(keepAliveTimeout / 1000);
     const limit = keepAliveTimeout === 0 ? "" : `Keep-Alive: timeout=${seconds}\r\n`;
@@ -158,14 +154,7 @@ class PlainConnection {
     this.#held.push(bytes);
     const size = bytes.length + PIECE_BYTES;
     this.#heldBytes += size;
-    const exchange = this.#exchange;
-    if (
-      exchange !== null &&
-      this.#heldBytes <= HELD_BYTES_MAX &&
-      this.#all.reserve(exchange, size)
-    ) {
-      return;
-    }
+    if (this.#heldBytes <= HELD_BYTES_MAX && this.#exchange?.admitted.tryHoldRequest(size)) return;
     this.#isLast = true;
     this.#hasDiscarded = true;
     this.#held = [];

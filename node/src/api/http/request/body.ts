@@ -92,15 +92,13 @@ export interface BodyRules {
 /** A route without a body reads at most this much of one. */
 const IGNORED_BODY_BYTES_MAX = 1024;
 
-/** @param route null if no route matched */
-export function bodyBytesMax(route: BodyRules | null, limits: LimitsConfig): number {
-  switch (route?.bodyType) {
+export function bodyBytesMax(route: BodyRules, limits: LimitsConfig): number {
+  switch (route.bodyType) {
     case "value":
       return limits.valueBytesMax;
     case "json":
       return route.jsonBytesMax ?? limits.bodyBytesMax;
     case "none":
-    case undefined:
       return IGNORED_BODY_BYTES_MAX;
   }
 }

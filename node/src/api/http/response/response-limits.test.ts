@@ -12,6 +12,15 @@ const overloaded = { code: "OVERLOADED" };
 
 const identity = { issuer: "", subject: "reader" };
 
+/** A call of its own for each response. */
+function callOf(socket: Socket, { responses }: MemoryBudget) {
+  const admitted = {
+    holdResponse: (bytes: number) => responses.reserve(identity, bytes),
+    releaseResponse: (bytes = 0) => responses.release(identity, bytes),
+  };
+  return { socket, admitted };
+}
+
 function budgetOf(memoryBudgetBytes: number): MemoryBudget {
   return new MemoryBudget({ memoryBudgetBytes, pageBytesMax: 1024 });
 }
@@ -53,16 +62,16 @@ test("large responses count until they are read, and small ones always fit", asy
   const { socket, responses } = connection;
   const [first, second] = responses as [ServerResponse, ServerResponse];
   const budget = budgetOf(5 * LARGE);
-  const limits = new ResponseLimits(budget, GRACE_MS);
-  limits.hold({ socket, identity }, first, LARGE);
-  assert.throws(() => limits.hold({ socket, identity }, second, LARGE), overloaded);
-  limits.hold({ socket, identity }, second, 65_536);
+  const limits = new ResponseLimits(GRACE_MS);
+  limits.hold(callOf(socket, budget), first, LARGE);
+  assert.throws(() => limits.hold(callOf(socket, budget), second, LARGE), overloaded);
+  limits.hold(callOf(socket, budget), second, 65_536);
   assert.equal(budget.responses.bytes, LARGE);
   const taken = closed(first);
   first.end("x".repeat(LARGE));
   await taken;
   assert.equal(budget.responses.bytes, 0);
-  limits.hold({ socket, identity }, second, LARGE * 10);
+  limits.hold(callOf(socket, budget), second, LARGE * 10);
   assert.equal(budget.responses.bytes, LARGE * 10, "one response fits, whatever its size");
 });
 
@@ -70,9 +79,9 @@ test("a client that reads a large response too slowly is disconnected", async ()
   using connection = await connectionWith(1);
   const { socket, responses } = connection;
   const budget = budgetOf(64 * LARGE);
-  const limits = new ResponseLimits(budget, 0);
+  const limits = new ResponseLimits(0);
   const gone = closed(socket);
-  limits.hold({ socket, identity }, responses[0] as ServerResponse, LARGE);
+  limits.hold(callOf(socket, budget), responses[0] as ServerResponse, LARGE);
   await gone;
   assert.equal(budget.responses.bytes, 0);
 });
@@ -81,10 +90,10 @@ test("a connection that closes releases all its memory, once", async () => {
   using connection = await connectionWith(3);
   const { socket, responses } = connection;
   const budget = budgetOf(64 * LARGE);
-  const limits = new ResponseLimits(budget, GRACE_MS);
+  const limits = new ResponseLimits(GRACE_MS);
   for (const response of responses) {
     limits.admit(socket, response);
-    limits.hold({ socket, identity }, response, LARGE);
+    limits.hold(callOf(socket, budget), response, LARGE);
   }
   assert.equal(budget.responses.bytes, 3 * LARGE);
   const gone = closed(socket);
@@ -95,15 +104,14 @@ test("a connection that closes releases all its memory, once", async () => {
   assert.equal(budget.responses.bytes, 0);
   const [response] = responses;
   assert.ok(response !== undefined);
-  limits.hold({ socket, identity }, response, LARGE);
+  limits.hold(callOf(socket, budget), response, LARGE);
   assert.equal(budget.responses.bytes, 0, "nobody takes it");
 });
 
 test("requests sent ahead on one connection are limited", async () => {
   using connection = await connectionWith(REQUESTS_AHEAD_MAX + 2);
   const { socket, responses } = connection;
-  const budget = budgetOf(64 * LARGE);
-  const limits = new ResponseLimits(budget, GRACE_MS);
+  const limits = new ResponseLimits(GRACE_MS);
   for (const response of responses.slice(0, -1)) limits.admit(socket, response);
   const last = responses.at(-1);
   assert.ok(last !== undefined);

@@ -5,7 +5,7 @@
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { ApiError, type MemoryBudget, type MemoryClient } from "../../../service/index.ts";
+import { type AdmittedCall, ApiError } from "../../../service/index.ts";
 
 /** Responses up to this are bounded by the number of connections alone. */
 const SMALL_BYTES = 65_536;
@@ -21,12 +21,12 @@ interface Closing {
 
 interface Requester {
   readonly socket: Socket;
-  readonly identity: MemoryClient;
+  readonly admitted: Pick<AdmittedCall, "holdResponse" | "releaseResponse">;
 }
 
 /** A large response that its client hasn't read yet. */
 interface Unread {
-  readonly client: MemoryClient;
+  readonly admitted: Requester["admitted"];
   readonly bytes: number;
 }
 
@@ -37,13 +37,11 @@ interface ConnectionState {
 }
 
 export class ResponseLimits {
-  readonly #budget: MemoryBudget;
   readonly #graceMs: number;
   readonly #connections = new WeakMap<Socket, ConnectionState>();
 
   /** @param graceMs the time to read a large response, in addition to a second for each 64 KiB */
-  constructor(budget: MemoryBudget, graceMs: number) {
-    this.#budget = budget;
+  constructor(graceMs: number) {
     this.#graceMs = graceMs;
   }
 
@@ -67,11 +65,11 @@ export class ResponseLimits {
    * disconnected.
    * @throws ApiError OVERLOADED
    */
-  hold({ socket, identity: client }: Requester, response: Closing, bytes: number): void {
+  hold({ socket, admitted }: Requester, response: Closing, bytes: number): void {
     if (bytes <= SMALL_BYTES || socket.destroyed) return;
-    this.#budget.responses.reserve(client, bytes);
+    admitted.holdResponse(bytes);
     const state = this.#stateOf(socket);
-    const unread = { client, bytes };
+    const unread = { admitted, bytes };
     state.unread.add(unread);
     let unreadBytes = 0;
     for (const one of state.unread) unreadBytes += one.bytes;
@@ -96,6 +94,6 @@ export class ResponseLimits {
   }
 
   #release(state: ConnectionState, unread: Unread): void {
-    if (state.unread.delete(unread)) this.#budget.responses.release(unread.client, unread.bytes);
+    if (state.unread.delete(unread)) unread.admitted.releaseResponse(unread.bytes);
   }
 }

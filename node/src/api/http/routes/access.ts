@@ -68,14 +68,16 @@ export const accessRoutes: readonly Route[] = [
     url: "/v1/login",
     access: "public",
     mutates: false,
+    isLogin: true,
     jsonBytesMax: LOGIN_BYTES_MAX,
     schema: {
       summary: "Exchange a user's password for a token",
       body: loginRequestSchema,
       response: { 200: loginResponseSchema },
     },
-    handler: async ({ caller, service, body }) => {
-      const { token, ttlMs } = await service.gate.logIn(body, caller.peer);
+    handler: async ({ admitted, body }) => {
+      if (admitted === undefined) throw new Error("a login was forwarded");
+      const { token, ttlMs } = await admitted.logIn(body);
       return jsonResponse({ token, ttlMs }, 200, ["cache-control", "no-store"]);
     },
   }),

@@ -9,7 +9,7 @@ import {
   stateHashSchema,
 } from "@kvcluster/protocol";
 import { toRevision } from "../../../kv/index.ts";
-import type { Backup, TaskQueue } from "../../../service/index.ts";
+import type { AdmittedCall, Backup, TaskQueue } from "../../../service/index.ts";
 import { ageHeaders, readStaleLimit, stalenessParameters } from "../request/parameters.ts";
 import { writePiece } from "../response/write-piece.ts";
 import {
@@ -31,15 +31,21 @@ import { shardRoute } from "../shard-route.ts";
 async function writeBackup(
   backup: Backup,
   response: ServerResponse,
-  tasks: TaskQueue,
+  { admitted, tasks }: { readonly admitted: AdmittedCall; readonly tasks: TaskQueue },
 ): Promise<void> {
   try {
     for (let part = await backup.next(); part !== null; part = await backup.next()) {
+      admitted.holdResponse(part.length);
+      await admitted.nextResponse(part.length);
+      admitted.authorizeResponse();
+      admitted.count(part.length);
       await writePiece(response, part, tasks);
+      admitted.releaseResponse();
       if (response.destroyed) return;
     }
     response.end();
   } finally {
+    admitted.releaseResponse();
     backup.close();
   }
 }
@@ -68,7 +74,8 @@ async function respondToSnapshot({
       identity.clusterId,
       ...ageHeaders(backup.age),
     ],
-    write: (response) => writeBackup(backup, response, service.scheduler.sends),
+    write: (response, admitted) =>
+      writeBackup(backup, response, { admitted, tasks: service.scheduler.sends }),
   };
 }
 
@@ -119,6 +126,7 @@ export const maintenanceRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/maintenance/snapshot",
     access: "admin",
+    streams: "responses",
     mutates: false,
     schema: {
       summary: "Download a backup of the whole state. Values stay encrypted",

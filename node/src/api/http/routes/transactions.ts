@@ -221,7 +221,7 @@ export const transactionRoutes: readonly Route[] = [
   route({
     method: "POST",
     url: "/v1/txn",
-    access: "token",
+    access: "readOrWrite",
     partsLimit: ({ batchOperationsMax }) => ({
       // Four times the operations of a batch, at all levels of nesting.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,

@@ -11,12 +11,12 @@ import {
 } from "@kvcluster/protocol";
 import Type from "typebox";
 import {
+  type AdmittedCall,
   ApiError,
   type Change,
   type EventBatch,
   type KeyRange,
   keyToJson,
-  PROGRESS_INTERVAL_MS,
   Semaphore,
   type TaskQueue,
   type Watch,
@@ -179,7 +179,7 @@ function encodeBatch(batch: EventBatch<string>): string {
 
 function encoderOf(
   watch: Watch,
-  response: ServerResponse,
+  write: (text: string) => Promise<void> | undefined,
   { service, query }: Call<WatchQuery>,
 ): WatchEncoder<string> {
   const { sends } = service.scheduler;
@@ -194,26 +194,22 @@ function encoderOf(
       return text.length + FRAMING_CHARS;
     },
     // The event's ID lets a client resume if its connection breaks before the first change.
-    sendCreated: () => writeNow(response, progressOf((watch.start ?? watch.from) - 1)),
-    sendEvents: (batch) => writeNow(response, encodeBatch(batch)),
+    sendCreated: () => write(progressOf((watch.start ?? watch.from) - 1)),
+    sendEvents: (batch) => write(encodeBatch(batch)),
     // It also keeps proxies from closing an idle connection.
-    sendProgress: (revision) => writeNow(response, progressOf(revision)),
+    sendProgress: (revision) => write(progressOf(revision)),
     sendFailure: (error) => {
       throw error;
     },
   };
 }
 
-function streamOf(response: ServerResponse, { service, identify, caller }: Call): WatchStream {
-  return service.watches.stream({
+function streamOf(response: ServerResponse, admitted: AdmittedCall, call: Call): WatchStream {
+  return call.service.watches.stream({
     connection: response,
-    owner: caller.identity,
-    authenticate: () => {
-      const current = { ...caller, identity: identify() };
-      service.gate.authorizeVerb(current, "read");
-      return current;
-    },
-    reauthenticateMs: PROGRESS_INTERVAL_MS,
+    owner: admitted.owner,
+    authenticate: () => admitted.caller(call.caller.deadlineMs),
+    nextResponse: (bytes) => admitted.nextResponse(bytes),
   });
 }
 
@@ -235,9 +231,13 @@ async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
       headers.clusterId,
       service.facts.clusterId() ?? "",
     ],
-    write: async (response) => {
-      const stream = streamOf(response, call);
-      const encoder = encoderOf(watch, response, call);
+    write: async (response, admitted) => {
+      const stream = streamOf(response, admitted, call);
+      const write = (text: string): Promise<void> | undefined => {
+        admitted.count(text.length);
+        return writeNow(response, text);
+      };
+      const encoder = encoderOf(watch, write, call);
       // Otherwise the watch would count against the limits until its next event.
       response.once("close", () => stream.close());
       try {
@@ -260,6 +260,8 @@ export const watchRoutes: readonly Route[] = [
     method: "GET",
     url: "/v1/watch",
     access: "read",
+    streams: "responses",
+    isOpenEnded: true,
     mutates: false,
     schema: {
       summary: "Watch for changes, as Server-Sent Events",

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+)
+
+// The quiet user pauses this long between its requests.
+const quietPause = 10 * time.Millisecond
+
+// A request that takes longer has failed.
+const requestTimeout = 5 * time.Second
+
+// Each watch of a flood replays this many revisions.
+const replayedRevisions = 100
+
+func logIn() *etcd.Client {
+	return must(etcd.New(etcd.Config{
+		Endpoints: order.Endpoints, Username: order.User, Password: order.Password,
+		Logger: zap.NewNop(),
+	}))
+}
+
+// enableUsers gives etcd the users that KVCluster has in its policies file.
+func enableUsers() {
+	client := must(etcd.New(etcd.Config{Endpoints: order.Endpoints}))
+	must(client.RoleAdd(ctx, "root"))
+	for _, user := range []string{"root", "quiet", "flood"} {
+		must(client.UserAdd(ctx, user, order.Password))
+		must(client.UserGrantRole(ctx, user, "root"))
+	}
+	must(client.AuthEnable(ctx))
+}
+
+func floodRequest(kind string, client *etcd.Client) func(context.Context) error {
+	value := strings.Repeat("v", order.ValueBytes)
+	switch kind {
+	case "puts":
+		return func(ctx context.Context) error {
+			_, err := client.Put(ctx, anyKey(), value)
+			return err
+		}
+	case "lists":
+		return func(ctx context.Context) error {
+			_, err := client.Get(ctx, prefix(), etcd.WithPrefix(), etcd.WithLimit(pageKeys))
+			return err
+		}
+	case "watches":
+		var last int64
+		for range replayedRevisions {
+			last = must(client.Put(ctx, anyKey(), value)).Header.Revision
+		}
+		// The client opens a stream, and logs in, whenever it has had no watch.
+		client.Watch(ctx, "unused")
+		return func(ctx context.Context) error {
+			from := etcd.WithRev(last - replayedRevisions + 1)
+			if response := <-client.Watch(ctx, prefix(), etcd.WithPrefix(), from); len(response.Events) == 0 {
+				return context.DeadlineExceeded
+			}
+			return nil
+		}
+	case "logins":
+		return func(ctx context.Context) error {
+			_, err := client.Authenticate(ctx, order.User, order.Password)
+			return err
+		}
+	}
+	panic("unknown flood " + kind)
+}
+
+func timed(request func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return request(limited)
+}
+
+// flood sends one kind of request as fast as it can. It prints a line when it begins, and its rate
+// when its standard input ends.
+func flood(kind string) {
+	request := floodRequest(kind, logIn())
+	var served atomic.Int64
+	start := time.Now()
+	go together(order.InFlight, func(int) error {
+		for {
+			if timed(request) == nil {
+				served.Add(1)
+			}
+		}
+	})
+	must(os.Stdout.WriteString("\n"))
+	_, _ = os.Stdin.Read(make([]byte, 1))
+	rate := float64(served.Load()) / time.Since(start).Seconds()
+	check(json.NewEncoder(os.Stdout).Encode(map[string]any{"perSecond": rate}))
+}
+
+// quiet puts and gets its own key in turn, and prints the latencies and failures as JSON.
+func quiet() {
+	client := logIn()
+	requests := []func(context.Context) error{
+		func(ctx context.Context) error { _, err := client.Put(ctx, "quiet", "v"); return err },
+		func(ctx context.Context) error { _, err := client.Get(ctx, "quiet"); return err },
+	}
+	var latencies []float64
+	failed := 0
+	for start := time.Now(); len(latencies) == 0 || time.Since(start).Seconds() < order.Seconds; {
+		sent := time.Now()
+		if timed(requests[len(latencies)%len(requests)]) != nil {
+			failed++
+		}
+		latencies = append(latencies, time.Since(sent).Seconds()*1000)
+		time.Sleep(quietPause)
+	}
+	slices.Sort(latencies)
+	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"operations": len(latencies),
+		"failed":     failed,
+		"p50":        latencies[len(latencies)/2],
+		"p99":        latencies[len(latencies)*99/100],
+	}))
+}

@@ -1,0 +1,324 @@
+/**
+ * Tries each way in which one client could hurt another on every method of every API. The methods
+ * come from the servers' own tables. A new one is covered, or fails here until it has a sample.
+ */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { generatePassword } from "../../../client/src/password.ts";
+import { bytes, putOf, watchOf } from "../../testing/api/grpc/requests.ts";
+import { until } from "../../testing/api/http/api.ts";
+import {
+  type Endpoint,
+  endpoints,
+  type OpenCall,
+  type Sample,
+  startApis,
+  type TestNode,
+} from "../../testing/api/methods.ts";
+import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
+
+const { password, hash } = await generatePassword();
+const everything = [{ prefix: "", verbs: ["read", "write", "admin"] }];
+const guarded = endpoints.filter(({ rules }) => rules.access !== "public");
+const streaming = endpoints.filter(({ rules }) => rules.streams !== "nothing");
+const rpc = endpoints.filter(({ api }) => api !== "http");
+const unfinished = { headers: { "content-length": "1000" } };
+
+function policiesOf(users: Readonly<Record<string, object>>, quotas: readonly object[] = []) {
+  const match = (sub: string) => ({ iss: "kvcluster-users", sub });
+  return JSON.stringify({
+    users: Object.keys(users).map((name) => ({ name, passwordHashes: [hash] })),
+    policies: Object.entries(users).map(([name, policy]) => ({
+      ...{ name, match: match(name), grants: everything },
+      ...policy,
+    })),
+    quotas,
+  });
+}
+
+/** Starts a node with these users, each with a policy that grants everything by default. */
+async function start(users: Readonly<Record<string, object>>, ...flags: readonly string[]) {
+  const directory = makeDirectory();
+  const path = directory.write("policies", policiesOf(users));
+  const node = await startApis(`--auth.policiesFile=${path}`, ...flags);
+  return {
+    ...node,
+    memory: node.setup.service.memory,
+    logIn: async (name: string): Promise<string> => {
+      const request = { method: "POST", url: "/v1/login", payload: { name, password } } as const;
+      return `Bearer ${(await node.send(request)).json().token}`;
+    },
+    setPolicies: async (...policies: Parameters<typeof policiesOf>): Promise<void> => {
+      directory.write("policies", policiesOf(...policies));
+      await node.auth.reload();
+    },
+    [Symbol.asyncDispose]: async () => {
+      await node[Symbol.asyncDispose]();
+      directory[Symbol.dispose]();
+    },
+  };
+}
+
+function named(name: string): readonly Endpoint[] {
+  return endpoints.filter((one) => one.name.endsWith(name));
+}
+
+function sampleOf(samples: Readonly<Record<string, Sample | null>>, { name }: Endpoint) {
+  const sample = samples[name.startsWith("/") ? name.slice(name.lastIndexOf("/") + 1) : name];
+  assert.ok(sample !== undefined, `add a sample request of ${name} to this test`);
+  return sample;
+}
+
+function send(node: TestNode, endpoint: Endpoint, token: string | null, sample: Sample): OpenCall {
+  const path = "path" in sample ? sample.path : undefined;
+  const call = node.open(endpoint, token, { path }).send(sample);
+  return endpoint.rules.streams === "both" ? call : call.end();
+}
+
+async function outcomeOf(call: OpenCall): Promise<string> {
+  return `${await call.head} ${await call.read()}`;
+}
+
+const DENIED = /^40[13]|permission denied|user name is empty/;
+
+test("a token without the method's verb is rejected before the body has arrived", async () => {
+  await using node = await start({});
+  for (const endpoint of guarded) {
+    const tokens = endpoint.rules.access === "token" ? [null] : [null, node.bearer([])];
+    for (const token of tokens) {
+      const call = node.open(endpoint, token, unfinished).begin(500);
+      const outcome = endpoint.api === "gateway" ? await outcomeOf(call) : await call.head;
+      assert.match(outcome, DENIED, endpoint.title);
+      call.close();
+    }
+  }
+});
+
+test("unfinished calls without permissions leave memory for logins and writes", async () => {
+  await using node = await start({ app: {} }, "--limits.memoryBudgetBytes=2097152");
+  const credentials = { name: "app", password };
+  for (const endpoint of endpoints.filter(({ rules }) => /public|token/.test(rules.access))) {
+    const token = endpoint.rules.access === "public" ? null : node.bearer([]);
+    // Together, they exceed the 32 KiB that such clients can hold.
+    const calls = Array.from({ length: 36 }, () =>
+      node.open(endpoint, token, unfinished).begin(999),
+    );
+    if (endpoint.api !== "http" || endpoint.verb === "POST")
+      await Promise.race(calls.map(({ head }) => head));
+    for (const login of [...named("/Authenticate"), ...named("/v1/login")]) {
+      const sample = login.method
+        ? { message: credentials }
+        : { body: JSON.stringify(credentials) };
+      assert.match(await outcomeOf(send(node, login, null, sample)), /^200.*eyJ/s, endpoint.title);
+    }
+    assert.equal(node.memory.uploads.bytes + node.memory.streams.bytes, 0, endpoint.title);
+    for (const call of calls) call.close();
+  }
+  await until(() => node.memory.usage().every((kind) => kind.bytes === 0));
+});
+
+test("a request that doesn't arrive in time is rejected, and its memory is freed", async () => {
+  await using node = await start({}, "--timeouts.bodyMs=100", "--timeouts.headersMs=100");
+  const withBody = endpoints.filter(({ verb }) => verb === "POST" || verb === "PUT");
+  const calls = withBody.map((one) => node.open(one, node.bearer(), unfinished).begin(500));
+  for (const [at, outcome] of (await Promise.all(calls.map(outcomeOf))).entries())
+    assert.match(outcome, /REQUEST_TIMEOUT/, withBody[at]?.title);
+  await until(() => node.memory.uploads.bytes === 0);
+});
+
+test("a call with too many headers doesn't end another call on its connection", async () => {
+  await using node = await start({});
+  const [watch = assert.fail()] = named("/Watch");
+  const watching = send(node, watch, node.bearer(), { message: watchOf("a", "") });
+  void watching.read();
+  await watching.head;
+  const headers = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`x-${at}`, "1"]));
+  for (const endpoint of rpc) {
+    const call = node.open(endpoint, null, { headers }).end();
+    assert.match(await outcomeOf(call), /^431/, endpoint.title);
+  }
+  await node.send({ method: "PUT", url: "/v1/kv/a", payload: "still watched" });
+  await until(() => watching.hasEnded || watching.received.includes("still watched"));
+  assert.ok(!watching.hasEnded);
+});
+
+test("each call counts against its client's rate, and each rejection is audited", async (t) => {
+  using directory = makeDirectory();
+  const file = join(directory.path, "audit.log");
+  const limits = { requestsPerSecond: 1 };
+  const policies = [{ name: "all", match: { iss: ISSUER }, limits, grants: [] }];
+  const path = directory.write("policies", JSON.stringify({ policies }));
+  {
+    await using node = await startApis(`--audit.file=${file}`, `--auth.policiesFile=${path}`);
+    // The first request's allowance doesn't return during the test.
+    t.mock.method(performance, "now", () => 0);
+    for (const [at, endpoint] of guarded.entries()) {
+      const token = node.bearer(undefined, `client-${at}`);
+      await node.send({ method: "GET", url: "/v1/access", headers: { authorization: token } });
+      const outcome = await outcomeOf(node.open(endpoint, token).end());
+      assert.match(outcome, /^429|too many requests|LIMIT_REACHED/, endpoint.title);
+    }
+  }
+  const entries = readFileSync(file, "utf8")
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  assert.deepEqual(
+    entries.filter(({ outcome }) => outcome === "LIMIT_REACHED").map(({ method }) => method),
+    guarded.map(({ name }) => name),
+  );
+});
+
+const VALUE_BYTES = 300_000;
+/** More than the sockets' buffers take. */
+const VALUES = 40;
+/** The largest message of a stream, in base64. */
+const MESSAGE_BYTES_MAX = 2 * 2 ** 20;
+
+/** Requests that make each streaming method send all of `big/`. null: it only responds. */
+const streamSamples: Readonly<Record<string, Sample | null>> = {
+  Watch: { message: watchOf("big/", "big0", { startRevision: 1n }) },
+  RangeStream: { message: { key: bytes("big/"), rangeEnd: bytes("big0") } },
+  Observe: { message: { name: bytes("big") } },
+  "GET /v1/watch": { path: "/v1/watch?prefix=big/&revision=1" },
+  "GET /v1/maintenance/snapshot": {},
+  LeaseKeepAlive: null,
+  ServerReflectionInfo: null,
+};
+const sending = streaming.flatMap((endpoint) => {
+  const sample = sampleOf(streamSamples, endpoint);
+  return sample === null ? [] : { endpoint, sample };
+});
+const responding = streaming.filter((endpoint) => sampleOf(streamSamples, endpoint) === null);
+
+async function put(node: TestNode, key: string, payload: string): Promise<void> {
+  const { statusCode } = await node.send({ method: "PUT", url: `/v1/kv/${key}`, payload });
+  assert.ok(statusCode < 300);
+}
+
+/** `big/0` is the leader of the election `big`. */
+async function fill(node: TestNode, keyOf = (at: number) => `big/${at}`): Promise<void> {
+  for (let at = 0; at < VALUES; at += 1)
+    await put(node, keyOf(at), `${at}`.padEnd(VALUE_BYTES, "v"));
+}
+
+/** Gives an observer as much to send as the other streams have. */
+async function proclaim(node: TestNode, { name }: Endpoint): Promise<void> {
+  if (name.endsWith("/Observe")) await fill(node, () => "big/0");
+}
+
+test("what a stream's client hasn't read counts against the memory budget", async () => {
+  await using node = await start({});
+  await fill(node);
+  const heldBytes = (): number => node.memory.responses.bytes + node.memory.watches.bytes;
+  for (const { endpoint, sample } of sending) {
+    const call = send(node, endpoint, node.bearer(), sample);
+    await call.head;
+    await until(() => heldBytes() > 200_000);
+    call.close();
+    await until(() => heldBytes() === 0);
+  }
+});
+
+test("streams send no faster than their client's byte rate, however many it opens", async () => {
+  const limited = { limits: { bytesPerSecond: 1000 } };
+  await using node = await start(Object.fromEntries(sending.map((_, at) => [`u${at}`, limited])));
+  await fill(node);
+  for (const [at, { endpoint, sample }] of sending.entries()) {
+    const token = await node.logIn(`u${at}`);
+    const calls = [token, token, token, node.bearer()].map((one) =>
+      send(node, endpoint, one, sample),
+    );
+    for (const call of calls) void call.read();
+    const [unlimited = assert.fail()] = calls.splice(-1);
+    await unlimited.head;
+    await proclaim(node, endpoint);
+    await until(() => unlimited.received.length >= VALUES * VALUE_BYTES);
+    const receivedBytes = calls.reduce((sum, { received }) => sum + received.length, 0);
+    assert.ok(receivedBytes < MESSAGE_BYTES_MAX, `${endpoint.title}: ${receivedBytes} bytes`);
+    for (const call of [...calls, unlimited]) call.close();
+  }
+});
+
+test("requests on streams are served at their client's rate, however many it opens", async () => {
+  const limited = { limits: { requestsPerSecond: 5 } };
+  await using node = await start(
+    Object.fromEntries(responding.map((_, at) => [`u${at}`, limited])),
+  );
+  for (const [at, endpoint] of responding.entries()) {
+    const startedMs = performance.now();
+    const token = await node.logIn(`u${at}`);
+    const calls = [token, token, token].map((one) => node.open(endpoint, one));
+    for (const call of calls) for (let count = 0; count < 3; count += 1) call.send({ message: {} });
+    await Promise.all(calls.map((call) => call.end().read()));
+    // The login and nine requests, of which six fit into the burst.
+    assert.ok(performance.now() - startedMs > 750, endpoint.title);
+  }
+});
+
+for (const [change, after] of [
+  ["removed", {}],
+  ["limited to other keys", { app: { grants: [{ prefix: "other/", verbs: ["read"] }] } }],
+] as const) {
+  test(`a user that was ${change} gets no further values from its streams`, async () => {
+    await using node = await start({ app: {} });
+    await fill(node);
+    const token = await node.logIn("app");
+    const calls = sending.map(({ endpoint, sample }) => send(node, endpoint, token, sample));
+    await Promise.all(calls.map(({ head }) => head));
+    await node.setPolicies(after);
+    await put(node, "big/0", "new secret");
+    for (const [at, call] of calls.entries()) {
+      const { title } = sending[at]?.endpoint ?? assert.fail();
+      void call.read();
+      await until(() => call.hasEnded || call.received.slice(-200).includes("permission denied"));
+      assert.ok(call.received.length < VALUES * VALUE_BYTES, title);
+      assert.doesNotMatch(call.received, /new secret|bmV3IHNlY3JldA/, title);
+    }
+  });
+}
+
+test("a removed user's stream serves no further request", async () => {
+  await using node = await start({ app: {} });
+  const token = await node.logIn("app");
+  const calls = responding.map((endpoint) => send(node, endpoint, token, { message: {} }));
+  await Promise.all(calls.map(({ head }) => head));
+  await node.setPolicies({});
+  await Promise.all(calls.map((call) => call.send({ message: {} }).read()));
+});
+
+const base64 = (text: string): string => Buffer.from(text).toString("base64");
+const operation = { type: "put", key: "full/a", value: base64("x") };
+const leader = { name: bytes("full"), key: bytes("full/0"), rev: 1n, lease: 0n };
+
+/** Requests that store more under `full/`. null: the method stores no value. */
+const writeSamples: Readonly<Record<string, Sample | null>> = {
+  Put: { message: putOf("full/a", "x") },
+  Txn: {
+    message: { success: [{ request: { $case: "requestPut", value: putOf("full/a", "x") } }] },
+  },
+  Lock: { message: { name: bytes("full") } },
+  Campaign: { message: { name: bytes("full"), value: bytes("x") } },
+  Proclaim: { message: { leader, value: bytes("x".repeat(1000)) } },
+  "PUT /v1/kv/*": { path: "/v1/kv/full/a", body: "x" },
+  "POST /v1/batch": { body: JSON.stringify({ operations: [operation] }) },
+  "POST /v1/txn": { body: JSON.stringify({ success: [operation] }) },
+  ...{ DeleteRange: null, Unlock: null, Resign: null, LeaseGrant: null, LeaseRevoke: null },
+  ...{ "DELETE /v1/kv/*": null, "DELETE /v1/kv": null },
+};
+
+test("no method lets a writer exceed a quota", async () => {
+  await using node = await start({});
+  await put(node, "full/0", "x");
+  await node.setPolicies({}, [{ prefix: "full/", keys: 1, bytes: 100 }]);
+  for (const endpoint of guarded) {
+    const { access, mutates } = endpoint.rules;
+    if (access === "admin" || !mutates || endpoint.name.includes("/v1/leases")) continue;
+    const sample = sampleOf(writeSamples, endpoint);
+    if (sample === null) continue;
+    const outcome = await outcomeOf(send(node, endpoint, node.bearer(), sample));
+    assert.match(outcome, /QUOTA_EXCEEDED|database space exceeded/, endpoint.title);
+  }
+});

@@ -1,0 +1,396 @@
+/**
+ * The admission path, which every call of every API takes. A method declares its `MethodRules`, and
+ * a transport reports what the call receives, holds and sends. The decisions are all made here:
+ *
+ * 1. Before the body is read: authentication, the client's limits, and the method's verb.
+ * 2. Everything that is received, held or sent counts against the memory budget and the rates.
+ * 3. Each message waits for its client's turn, and is authorized under the current policies.
+ * 4. A rejection is recorded in the audit log.
+ *
+ * Nothing here knows a connection: a proxy puts the calls of many clients on one.
+ */
+import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
+import type { LimitsConfig } from "../config/index.ts";
+import type { ApiError } from "./api-error.ts";
+import { type Audit, type Peer, recordRejection } from "./audit.ts";
+import type { ClientCertificate, Identity, Permission } from "./authorization.ts";
+import type { Caller, Gate } from "./gate.ts";
+import type { Clients, ClientUsage } from "./limits/clients.ts";
+import type { FairShares } from "./limits/fair-shares.ts";
+import type { MemoryBudget, MemoryClient, MemoryKind } from "./limits/memory-budget.ts";
+import type { Rate, Waits } from "./limits/rate.ts";
+
+/**
+ * Who may call a method. Others are rejected before the body is read.
+ * - A verb: a caller who has it on at least one key.
+ * - `readOrWrite`: a caller who has either.
+ * - `token`: any authenticated caller.
+ * - `public`: anyone.
+ */
+export type Access = Verb | "readOrWrite" | "token" | "public";
+
+/** What each method of each API declares. */
+export interface MethodRules {
+  readonly access: Access;
+  /** Which side of a call can have several messages. */
+  readonly streams: "nothing" | "responses" | "both";
+  /**
+   * The call lasts as long as its client likes, as a watch or a wait for a lock does. It counts as
+   * a request when it begins, but not as one in flight, and it ends when its token expires.
+   */
+  readonly isOpenEnded: boolean;
+  /** It waits for its user's turn, after the login, instead of behind all anonymous calls. */
+  readonly isLogin?: boolean | undefined;
+  /** The most that the call may hold of one request, in bytes. */
+  requestBytesMax(limits: LimitsConfig): number;
+}
+
+/** One call, as its transport sees it. */
+export interface CallSource {
+  /** The method's name in the audit log. */
+  readonly name: string;
+  /** The `Authorization` header. */
+  readonly authorization: string | undefined;
+  /** Counts only without that header. */
+  readonly certificate: ClientCertificate | null;
+  readonly peer: Peer;
+  /** Makes the client reconnect, with its next certificate. Returns the error to report. */
+  rejectCertificate(error: unknown): unknown;
+  /** Cuts the call off, because another one needs its memory. */
+  evict(): void;
+}
+
+export interface AdmissionPorts {
+  readonly gate: Gate;
+  readonly clients: Clients;
+  readonly shares: FairShares;
+  readonly memory: MemoryBudget;
+  readonly audit: Audit | null;
+}
+
+/** The rules for a request that names no method. */
+export const NO_METHOD: MethodRules = {
+  access: "public",
+  streams: "nothing",
+  isOpenEnded: false,
+  requestBytesMax: () => 1024,
+};
+
+const NO_PERMISSIONS: readonly Permission[] = [];
+/** The HTTP statuses of errors that mean "not allowed", unlike "not found" or "no leader". */
+const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429]);
+
+function isRejection({ code }: ApiError): boolean {
+  if (code === "OVERLOADED" || code === "QUOTA_EXCEEDED") return true;
+  return REJECTED_STATUSES.has(errorInfo(code).status);
+}
+
+/** Admits the calls of all APIs of a node. */
+export class Admission {
+  readonly #shared: Shared;
+
+  constructor(ports: AdmissionPorts) {
+    this.#shared = { ...ports, unfinished: new Set(), complete: new Set() };
+  }
+
+  /** Decides on a call by its headers. The transport must `finish` it even if it's rejected. */
+  open(rules: MethodRules, source: CallSource): AdmittedCall {
+    return new AdmittedCall(this.#shared, rules, source);
+  }
+}
+
+interface Shared extends AdmissionPorts {
+  /** Calls without an owner that hold memory, oldest first, by the state of their request. */
+  readonly unfinished: Set<AdmittedCall>;
+  readonly complete: Set<AdmittedCall>;
+}
+
+/** A call on the admission path. Its methods that return a promise or undefined never reject. */
+export class AdmittedCall {
+  /** As of the last check. null for a public method, and if authentication has failed. */
+  identity: Identity | null = null;
+  /**
+   * Who its memory is charged to. Tokens without any permission cost nothing to get, so they share
+   * the memory of unauthenticated clients.
+   */
+  readonly owner: MemoryClient = null;
+  /** Why it must not be served; null if it may. */
+  readonly rejection: unknown = null;
+  readonly #shared: Shared;
+  readonly #rules: MethodRules;
+  readonly #source: CallSource;
+  #usage: ClientUsage | null = null;
+  #isInFlight = false;
+  /** The version of the keys and policies that gave it its identity. */
+  #version: unknown;
+  /** What the gate has granted to its request. */
+  #permissions = NO_PERMISSIONS;
+  #grantedTo: Identity | null = null;
+  #streamBytes = 0;
+  #requestBytes = 0;
+  #responseBytes = 0;
+  /** Counted against the byte rate before they were sent. */
+  #prepaidBytes = 0;
+  #requests = 0;
+  readonly #waits: Waits = { ends: null };
+  #isFinished = false;
+  #isClosed = false;
+
+  constructor(shared: Shared, rules: MethodRules, source: CallSource) {
+    this.#shared = shared;
+    this.#rules = rules;
+    this.#source = source;
+    if (rules.access === "public") return;
+    const { gate, clients } = shared;
+    try {
+      this.#version = gate.version;
+      const identity = this.#authenticate();
+      this.identity = identity;
+      this.owner = gate.hasVerb(identity, null) ? identity : null;
+      this.#isInFlight = this.owner !== null && !rules.isOpenEnded;
+      // Forbidden requests count too, or a client could send them without limit.
+      this.#usage = clients.enter(identity, this.#isInFlight);
+      this.#checkAccess(identity);
+    } catch (error) {
+      this.rejection = error;
+    }
+  }
+
+  /**
+   * Returns the caller for a request to the service, with its current permissions.
+   * @throws ApiError TOKEN_EXPIRED, TOKEN_INVALID or FORBIDDEN if the call must end
+   */
+  caller(deadlineMs: number): Caller {
+    return { identity: this.identify(), peer: this.#source.peer, deadlineMs, call: this };
+  }
+
+  /**
+   * Checks the credentials again. It returns the same object until keys or policies change. A call
+   * that ends by itself, such as a backup, may outlast its token until then.
+   * @throws as `caller`
+   */
+  identify(): Identity | null {
+    if (this.identity === null) return null;
+    const { gate, clients } = this.#shared;
+    const { version } = gate;
+    if (version === this.#version && !this.#rules.isOpenEnded) return this.identity;
+    const identity = gate.resume(this.identity, this.#source.peer) ?? this.#authenticate();
+    if (version === this.#version) return this.identity;
+    this.#checkAccess(identity);
+    clients.updateLimits(identity);
+    [this.identity, this.#version] = [identity, version];
+    return identity;
+  }
+
+  /** Called by the gate. A stream of requests has no single set of permissions. */
+  granted(permissions: readonly Permission[]): void {
+    if (this.#rules.streams === "both") return;
+    this.#permissions = permissions;
+    this.#grantedTo = this.identity;
+  }
+
+  /** Checks that the client may still have the next part of its response. @throws as `caller` */
+  authorizeResponse(): void {
+    if (this.identify() === this.#grantedTo || this.#permissions.length === 0) return;
+    this.#shared.gate.check(this.caller(0), this.#permissions);
+  }
+
+  /** Reserves memory for the open call itself, until `close`. Returns false if there's none. */
+  holdStream(bytes: number): boolean {
+    if (!this.#tryReserve(this.#shared.memory.streams, bytes, 0)) return false;
+    this.#streamBytes += bytes;
+    return true;
+  }
+
+  /** Reserves memory for received bytes, until `finish`. @throws ApiError OVERLOADED */
+  holdRequest(bytes: number): void {
+    if (!this.tryHoldRequest(bytes)) throw this.#shared.memory.uploads.exhausted(this.owner);
+  }
+
+  /** Like `holdRequest`, but returns false instead of throwing. */
+  tryHoldRequest(bytes: number): boolean {
+    const { uploads } = this.#shared.memory;
+    if (this.#isFinished || !this.#tryReserve(uploads, bytes, this.#requestBytes)) return false;
+    this.#requestBytes += bytes;
+    return true;
+  }
+
+  /** Releases the memory of the requests, except for this many bytes. */
+  keepRequest(bytes: number): void {
+    if (bytes >= this.#requestBytes) return;
+    this.#shared.memory.uploads.release(this.owner, this.#requestBytes - bytes);
+    this.#requestBytes = bytes;
+    this.#forgetIfEmpty();
+  }
+
+  /** Reserves memory for a response, until `releaseResponse`. @throws ApiError OVERLOADED */
+  holdResponse(bytes: number): void {
+    const { responses } = this.#shared.memory;
+    if (!this.#tryReserve(responses, bytes, this.#responseBytes))
+      throw responses.exhausted(this.owner);
+    this.#responseBytes += bytes;
+  }
+
+  /** @param bytes default: all */
+  releaseResponse(bytes: number = this.#responseBytes): void {
+    // An eviction has released everything already.
+    const heldBytes = Math.min(bytes, this.#responseBytes);
+    this.#shared.memory.responses.release(this.owner, heldBytes);
+    this.#responseBytes -= heldBytes;
+    this.#forgetIfEmpty();
+  }
+
+  /**
+   * Admits a request that has arrived completely. Further requests on a stream wait for their
+   * client's rate, because a rejection would end the others.
+   */
+  nextRequest(bytes: number): Promise<void> | undefined {
+    const { clients, unfinished, complete } = this.#shared;
+    if (this.owner === null && unfinished.delete(this)) complete.add(this);
+    this.count(bytes);
+    this.#requests += 1;
+    if (!this.#isOpen || this.#rules.isLogin) return undefined;
+    const usage = this.#requests > 1 ? this.#usage : null;
+    const paced = usage === null ? undefined : clients.paceRequest(usage, this.#waits);
+    return paced === undefined ? this.#turn() : paced.then(() => this.#turn());
+  }
+
+  /** Waits until a stream may send a message of about this size. Authorize it afterwards. */
+  nextResponse(bytes: number): Promise<void> | undefined {
+    const usage = this.#usage;
+    if (usage === null || !this.#isOpen) return undefined;
+    this.#prepaidBytes += bytes;
+    const paced = this.#shared.clients.paceBytes(usage, bytes, this.#waits);
+    return paced === undefined ? this.#turn() : paced.then(() => this.#turn());
+  }
+
+  /** Counts bytes that were received or sent against the client's rate. */
+  count(bytes: number): void {
+    const prepaidBytes = Math.min(bytes, this.#prepaidBytes);
+    this.#prepaidBytes -= prepaidBytes;
+    const { clients, shares } = this.#shared;
+    if (this.#usage !== null) clients.count(this.#usage, bytes - prepaidBytes);
+    shares.count(this.#share, bytes);
+  }
+
+  /**
+   * Reports that the method has returned. Only the first call has an effect.
+   * @param error why it has failed; null if it hasn't
+   * @returns a promise to wait for before the error is sent, which slows down a flood of them
+   */
+  finish(error: ApiError | null): Promise<unknown> | undefined {
+    if (this.#isFinished) return undefined;
+    this.#isFinished = true;
+    this.#endWaits();
+    this.keepRequest(0);
+    const { clients, shares, audit } = this.#shared;
+    if (this.#usage !== null) clients.leave(this.#usage, this.#isInFlight);
+    if (error === null || !isRejection(error)) return undefined;
+    const { name: method, peer } = this.#source;
+    const rejection = { action: "call", about: { method }, error };
+    recordRejection(audit, { identity: this.identity, peer }, rejection);
+    if (error.extras.delay !== undefined || this.#isClosed) return error.extras.delay;
+    return shares.turn(this.#share, this.#waits);
+  }
+
+  /** Reports that the transport has sent everything, or that the client has left. */
+  close(): void {
+    this.#isClosed = true;
+    this.#endWaits();
+    this.#shared.memory.streams.release(this.owner, this.#streamBytes);
+    this.#streamBytes = 0;
+    this.#forgetIfEmpty();
+  }
+
+  /**
+   * Exchanges a user's password for a token. A successful login counts as a request of that user.
+   * @throws ApiError LOGIN_FAILED, LIMIT_REACHED, OVERLOADED
+   */
+  async logIn(request: LoginRequest): Promise<LoginResponse & { identity: Identity }> {
+    const { gate, clients, shares } = this.#shared;
+    const login = await gate.logIn(request, this.#source.peer);
+    if (this.#isOpen) await shares.turn(clients.shareOf(login.identity), this.#waits);
+    return login;
+  }
+
+  #forgetIfEmpty(): void {
+    if (this.owner !== null || this.#streamBytes + this.#requestBytes + this.#responseBytes > 0)
+      return;
+    if (!this.#shared.unfinished.delete(this)) this.#shared.complete.delete(this);
+  }
+
+  get #share(): Rate {
+    return (this.owner && this.#usage?.share) ?? this.#shared.shares.anonymous;
+  }
+
+  get #isOpen(): boolean {
+    return !this.#isFinished && !this.#isClosed;
+  }
+
+  #authenticate(): Identity {
+    const { gate } = this.#shared;
+    const { authorization, certificate, peer } = this.#source;
+    if (authorization !== undefined || certificate === null)
+      return gate.authenticate(authorization, peer);
+    try {
+      return gate.authenticateCertificate(certificate, peer);
+    } catch (error) {
+      throw this.#source.rejectCertificate(error);
+    }
+  }
+
+  #checkAccess(identity: Identity): void {
+    const { access } = this.#rules;
+    if (access === "token" || access === "public") return;
+    const { gate } = this.#shared;
+    const caller = { identity, peer: this.#source.peer };
+    if (access !== "readOrWrite") gate.authorizeVerb(caller, access);
+    else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(caller, "read");
+  }
+
+  #turn(): Promise<void> | undefined {
+    if (!this.#isOpen) return undefined;
+    const { shares } = this.#shared;
+    // Monitoring and the operator are always there, and don't need a low latency.
+    if (this.owner !== null && this.#rules.access !== "admin") shares.noteActive(this.#share);
+    return shares.turn(this.#share, this.#waits);
+  }
+
+  #endWaits(): void {
+    if (this.#waits.ends !== null) for (const end of this.#waits.ends) end();
+  }
+
+  /**
+   * Calls without an owner can't be told apart, so a new one displaces the oldest. A login is brief
+   * and arrives in one piece, so calls that haven't sent their request go first.
+   */
+  #tryReserve(kind: MemoryKind, bytes: number, heldBytes: number): boolean {
+    if (this.owner !== null) return kind.tryReserve(this.owner, bytes, heldBytes);
+    const { unfinished, complete } = this.#shared;
+    while (!kind.tryReserve(null, bytes, heldBytes)) {
+      const oldest = this.#findHolder(unfinished, kind) ?? this.#findHolder(complete, kind);
+      if (oldest === null) return false;
+      oldest.#evict();
+    }
+    (this.#requests > 0 ? complete : unfinished).add(this);
+    return true;
+  }
+
+  #findHolder(calls: Iterable<AdmittedCall>, kind: MemoryKind): AdmittedCall | null {
+    for (const call of calls) if (call !== this && call.#bytesOf(kind) > 0) return call;
+    return null;
+  }
+
+  #bytesOf(kind: MemoryKind): number {
+    const { uploads, streams } = this.#shared.memory;
+    if (kind === uploads) return this.#requestBytes;
+    return kind === streams ? this.#streamBytes : this.#responseBytes;
+  }
+
+  #evict(): void {
+    this.close();
+    this.#source.evict();
+    this.keepRequest(0);
+    this.releaseResponse();
+  }
+}

@@ -1,0 +1,175 @@
+/** Every method of every API, and one way to call any of them. */
+import { once } from "node:events";
+import { request as requestHttp1 } from "node:http";
+import { type ClientHttp2Session, connect } from "node:http2";
+import type { Readable, Writable } from "node:stream";
+import { etcdMethods } from "../../src/api/etcd/index.ts";
+import { JsonWriter } from "../../src/api/grpc/gateway/json-writer.ts";
+import { methodsByRoute } from "../../src/api/grpc/gateway/routes.ts";
+import { withReflection } from "../../src/api/grpc/reflection.ts";
+import { apiRoutes } from "../../src/api/http/create.ts";
+import type { Method } from "../../src/api/rpc/index.ts";
+import type { MethodRules } from "../../src/service/index.ts";
+import { frame, makeServer } from "./grpc/etcd.ts";
+import { makeApi, type TestApi } from "./http/api.ts";
+
+/** One method on one API. */
+export interface Endpoint {
+  readonly api: "grpc" | "gateway" | "http";
+  /** As in the audit log. The gateway's methods have the names of gRPC's. */
+  readonly name: string;
+  readonly title: string;
+  readonly rules: MethodRules & { readonly mutates: boolean };
+  readonly verb: string;
+  readonly path: string;
+  /** Missing on the HTTP API. */
+  readonly method?: Method;
+}
+
+const rpcMethods = withReflection(etcdMethods);
+
+export const endpoints: readonly Endpoint[] = [
+  ...[
+    ...Object.keys(rpcMethods).map((name) => ({ api: "grpc", name, path: name }) as const),
+    ...Array.from(
+      methodsByRoute,
+      ([route, name]) => ({ api: "gateway", name, path: `/v3/${route}` }) as const,
+    ),
+  ].flatMap((one) => {
+    const method = rpcMethods[one.name];
+    return method ? { ...one, title: one.path, verb: "POST", rules: method, method } : [];
+  }),
+  ...apiRoutes.map((route) => ({
+    api: "http" as const,
+    name: route.name,
+    title: route.name,
+    rules: route,
+    verb: route.method,
+    path: route.url.replace(/:\w+|\*/g, "1"),
+  })),
+];
+
+/** A request: a message for etcd's methods, or what differs from the route's defaults. */
+export type Sample =
+  | { readonly message: object }
+  | { readonly path?: string; readonly body?: string };
+
+/** A call whose response is read only after `read`. */
+export class OpenCall {
+  /** The body so far. */
+  received = "";
+  hasEnded = false;
+  /** Resolves with the status and, for gRPC, the text of a call that has failed at once. */
+  readonly head: Promise<string>;
+  readonly #endpoint: Endpoint;
+  readonly #request: Writable;
+  readonly #response: Promise<Readable>;
+
+  constructor(endpoint: Endpoint, request: Writable, response: Promise<[Readable, string]>) {
+    this.#endpoint = endpoint;
+    this.#request = request.on("error", () => undefined);
+    this.#response = response.then(([body]) => body.on("error", () => undefined));
+    this.#response.catch(() => undefined);
+    this.head = response.then(
+      ([, head]) => head,
+      () => "reset",
+    );
+  }
+
+  send(sample: Sample): this {
+    const { api, method } = this.#endpoint;
+    if (!("message" in sample)) this.#request.write(sample.body ?? "");
+    else {
+      const codec = Object(method?.codecs[0]);
+      const message = codec.encode({ ...codec.decode(new Uint8Array(0)), ...sample.message });
+      const json = new JsonWriter(codec);
+      this.#request.write(api === "grpc" ? frame(message) : json.push(message) + json.closing);
+    }
+    return this;
+  }
+
+  /** Sends the first bytes of a request that never ends. */
+  begin(bytes: number): this {
+    const isGrpc = this.#endpoint.api === "grpc";
+    const start = isGrpc ? frame(Buffer.alloc(bytes + 1)) : Buffer.from('{"'.padEnd(bytes, "a"));
+    this.#request.write(start.subarray(0, bytes));
+    return this;
+  }
+
+  end(): this {
+    this.#request.end();
+    return this;
+  }
+
+  /** Reads the response in the background. Resolves with all of it. */
+  async read(): Promise<string> {
+    try {
+      for await (const piece of await this.#response) this.received += piece.toString("latin1");
+    } catch {
+      // A reset also ends it.
+    }
+    this.hasEnded = true;
+    return this.received;
+  }
+
+  close(): void {
+    this.#request.destroy();
+  }
+}
+
+export interface Options {
+  readonly path?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** Both ports of a node. All calls on etcd's port share one connection, as behind a proxy. */
+export interface TestNode extends TestApi {
+  open(endpoint: Endpoint, authorization: string | null, options?: Options): OpenCall;
+}
+
+export async function startApis(...flags: readonly string[]): Promise<TestNode> {
+  const api = await makeApi("--timeouts.shutdownGraceMs=0", ...flags);
+  const server = makeServer(api);
+  const http = await api.server.listen("127.0.0.1:0");
+  const address = await server.listen("127.0.0.1", 0);
+  const session: ClientHttp2Session = connect(`http://${address}`, { maxSessionMemory: 1000 });
+  session.on("error", () => undefined).setLocalWindowSize(2 ** 30);
+  const open: TestNode["open"] = (endpoint, authorization, options = {}) => {
+    const { verb, path } = { ...endpoint, path: options.path ?? endpoint.path };
+    const type = endpoint.api === "grpc" ? "application/grpc" : "application/json";
+    const headers = {
+      "content-type": type,
+      ...(authorization && { authorization }),
+      ...options.headers,
+    };
+    if (endpoint.api === "http") {
+      const request = requestHttp1(`http://${http}${path}`, {
+        method: verb,
+        headers,
+        agent: false,
+      });
+      request.flushHeaders();
+      const response = once(request, "response");
+      return new OpenCall(
+        endpoint,
+        request,
+        response.then(([one]) => [one, `${one.statusCode}`]),
+      );
+    }
+    const stream = session.request({ ":method": verb, ":path": path, ...headers });
+    const response = once(stream, "response").then(([head]): [Readable, string] => [
+      stream,
+      `${head[":status"]} ${decodeURIComponent(head["grpc-message"] ?? "")}`.trim(),
+    ]);
+    return new OpenCall(endpoint, stream, response);
+  };
+  return {
+    ...api,
+    open,
+    [Symbol.asyncDispose]: async () => {
+      session.destroy();
+      await server.close();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}
