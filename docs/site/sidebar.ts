@@ -34,6 +34,7 @@ const groups: readonly Group[] = [
       "operations/install.md",
       "operations/sizing.md",
       "operations/tls.md",
+      "operations/proxies.md",
       "operations/customize.md",
       "operations/volumes.md",
       "operations/recreate.md",

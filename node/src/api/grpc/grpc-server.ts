@@ -214,8 +214,8 @@ export class GrpcServer {
         ? this.#start(exchange, messages, { path: target, method, origin })
         : this.#open.open(messages, exchange.headers);
     if (!isOpen) {
-      // The rejection isn't charged to the budget, so its connection can't collect any more.
-      origin.connection.drain();
+      // The rejection isn't charged to the budget, so it must not stay in memory.
+      exchange.reject();
       messages.end(...etcdErrors.tooMany);
     } else if (typeof target !== "string") messages.reply(target);
     return messages;
@@ -223,7 +223,7 @@ export class GrpcServer {
 
   /** Authenticates a call and starts its method. Returns false if there's no memory for it. */
   #start(
-    stream: Pick<ServerStream, "headers" | "idleMsMax">,
+    stream: Pick<ServerStream, "headers" | "idleMsMax" | "claim">,
     messages: CallStream,
     { path, method, origin }: Pick<Request, "path" | "method" | "origin">,
   ): boolean {
@@ -231,7 +231,7 @@ export class GrpcServer {
     const isStream = method?.isStream === true;
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     const { identity, rejection } = identify(method, call);
-    origin.connection.isAuthenticated ||= identity !== null;
+    if (!stream.claim(identity)) return false;
     messages.owner = identity;
     call.owner = identity;
     if (!this.#open.open(messages, headers)) return false;

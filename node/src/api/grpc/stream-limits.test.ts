@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { test } from "node:test";
-import { WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
+import { setImmediate as turn } from "node:timers/promises";
+import { PutRequest, PutResponse, WatchRequest, WatchResponse } from "@kvcluster/protocol/etcd";
 import { frame, makeEtcd } from "../../../testing/api/grpc/etcd.ts";
+import { putOf } from "../../../testing/api/grpc/requests.ts";
 import { MemoryBudget } from "../../service/index.ts";
 import { OpenStreams, STREAM_BYTES } from "./call-stream.ts";
+import { HANDLERS_MAX } from "./http2/handlers.ts";
 
 const token = "a".repeat(14_000);
 const check = {
@@ -56,4 +59,32 @@ test("streams without watches count, until they're closed", async () => {
   for (let i = 0; i < 600; i += 1) assert.equal(await open().end().next(), null);
   const calls = Array.from({ length: 600 }, open);
   assert.equal((await calls.at(-1)?.ended)?.status, -1);
+});
+
+test("a gateway call without memory leaves the other calls of its connection alone", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const session = connect(`http://${etcd.address}`);
+  const reserve = t.mock.method(etcd.service.memory.streams, "tryReserve").mock;
+  reserve.mockImplementationOnce(() => false);
+  assert.match(String(await once(session.request({ ":path": "/version" }), "error")), /REFUSED/);
+  const [headers] = await once(session.request({ ":path": "/version" }), "response");
+  assert.equal(headers[":status"], 200);
+  session.destroy();
+});
+
+test("a client that cancels many writes doesn't use up its connection's handlers", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const hold = Promise.withResolvers<void>();
+  etcd.node.memory.gate = hold.promise;
+  const put = () => etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
+  for (let sent = 500; sent <= HANDLERS_MAX; sent += 500) {
+    const calls = Array.from({ length: 500 }, () => put().send(putOf("a", "")));
+    while (etcd.node.memory.waiting < sent) await turn();
+    for (const call of calls) call.cancel();
+    await Promise.all(calls.map(({ ended }) => ended));
+  }
+  assert.equal((await put().send(putOf("a", "")).end().ended).status, -1);
+  const raw = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
+  await etcd.ask(etcd.call("grpc.health.v1.Health/Check", [raw, raw], null), Buffer.alloc(0));
+  hold.resolve();
 });

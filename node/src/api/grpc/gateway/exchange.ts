@@ -6,6 +6,8 @@ export interface Exchange extends Omit<ServerStream, "respond" | "end"> {
   respond(status: number, headers: Readonly<Record<string, string>>): void;
   /** The next writes, of this many bytes in all, form one chunk. Otherwise each write is one. */
   beginChunk(bytes: number): void;
+  /** On HTTP/1.1, the response that follows is the last one of its connection instead. */
+  reject(): void;
   /** Every handler must call it, even on a closed exchange. */
   end(): void;
 }
@@ -25,6 +27,7 @@ export function toExchange(stream: ServerStream): Exchange {
     set idleMsMax(ms) {
       stream.idleMsMax = ms;
     },
+    claim: (client) => stream.claim(client),
     requestMore: () => stream.requestMore(),
     respond: (status, headers) =>
       stream.respond(encodeHeaders({ ":status": String(status), ...headers })),
@@ -32,5 +35,6 @@ export function toExchange(stream: ServerStream): Exchange {
     write: (piece) => stream.write(piece),
     end: () => stream.end(noTrailers),
     abort: () => stream.abort(),
+    reject: () => stream.reject(),
   };
 }

@@ -74,6 +74,15 @@ class Http1Exchange implements Exchange {
     this.#response.shouldKeepAlive = false;
   }
 
+  /** A canceled request ends its connection, so no handlers can pile up on it. */
+  claim(): boolean {
+    return true;
+  }
+
+  reject(): void {
+    this.makeLast();
+  }
+
   requestMore(): void {
     this.#response.req.resume();
   }

@@ -11,20 +11,33 @@ import {
 import { QUEUE_MS_MAX, Scheduler } from "../../../service/limits/scheduler.ts";
 import {
   EXTRA_STREAMS_MAX,
-  HANDLERS_MAX,
+  NOTICE_MS,
   PROMPT_FRAMES,
+  STARVED_MS_MAX,
   STREAMS_MAX,
   WASTED_FRAMES_MAX,
 } from "./connection.ts";
 import { FRAME_MS, FrameQueue, WAITING_ANONYMOUS_MAX } from "./frame-queue.ts";
-import { errorCodes, frameTypes, payloadBytesMax, preface, settingIds } from "./frames.ts";
-import { encodeHeaders } from "./hpack.ts";
+import {
+  errorCodes,
+  frameFlags,
+  frameTypes,
+  LOWER31_BITS,
+  payloadBytesMax,
+  preface,
+  settingIds,
+} from "./frames.ts";
+import { HANDLERS_MAX } from "./handlers.ts";
+import { encodeHeaders, FIELDS_MAX, HeaderDecoder } from "./hpack.ts";
 import { FRAMES_PER_BLOCK_MAX } from "./request-headers.ts";
 import { CONTROL_BYTES_MAX, Response } from "./sender.ts";
-import { STREAM_WINDOW_BYTES } from "./stream.ts";
+import { type ServerStream, STREAM_WINDOW_BYTES } from "./stream.ts";
 
 const trailers = encodeHeaders({ "grpc-status": "0" });
 const WASTEFUL = "11 too many frames led to no response";
+const shop = { issuer: "local", subject: "shop" };
+const ignore = (): void => undefined;
+const listener = { received: ignore, ended: ignore, drained: ignore, closed: ignore };
 const fullFrame = Buffer.alloc(payloadBytesMax);
 
 /** Frames for `count` new streams, after the first `used`. */
@@ -40,32 +53,75 @@ function dataBytesOf(client: RawClient): number {
   return client.ofType(frameTypes.data).reduce((sum, { payload }) => sum + payload.length, 0);
 }
 
-test("rapid resets end the connection", async () => {
-  const client = await RawClient.connect();
-  await client.send(onStreams(50_000, (id) => [frames.request(id), frames.reset(id)]));
-  assert.equal(client.goAway, WASTEFUL);
-  assert.ok(client.streams.length <= HANDLERS_MAX);
-  assert.equal(client.closedStreams, client.streams.length);
+/** The last stream ID of each GOAWAY. */
+function lastIdsOf(client: RawClient): readonly number[] {
+  return client.ofType(frameTypes.goAway).map(({ payload }) => payload.readUInt32BE(0));
+}
+
+const lastHeaders = framesOf(frameTypes.headers, frameFlags.endHeaders | frameFlags.endStream);
+
+for (const [name, make] of Object.entries({
+  "canceled calls": (id: number) => [frames.request(id), frames.reset(id), frames.ping()],
+  "provoked resets": (id: number) => [frames.request(id), frames.window(id, 2 ** 31 - 1)],
+  "malformed requests": (id: number) => [frames.request(id, encodeHeaders({ te: "gzip" }))],
+  "empty data frames": (id: number) => [frames.request(id), frames.data(1), frames.reset(id)],
+})) {
+  test(`${name} retire an anonymous connection, and its other calls continue`, async () => {
+    const client = await RawClient.connect();
+    const count = WASTED_FRAMES_MAX + 1;
+    await client.send(frames.request(1), onStreams(count, make, 1));
+    assert.equal(client.goAway, "0 too many calls led to no response");
+    // The client has sent it before it saw the notice.
+    const late = 2 * count + 3;
+    await client.send(frames.request(late));
+    await client.wait(NOTICE_MS / 1000);
+    assert.deepEqual(lastIdsOf(client), [LOWER31_BITS, late]);
+    assert.equal(client.closedStreams, client.streams.length - 2);
+    await client.send(frames.reset(1), frames.reset(late));
+    assert.equal(client.state, "ended");
+  });
+
+  test(`${name} leave a connection with authenticated calls open`, async () => {
+    const client = await RawClient.connect();
+    await client.send(frames.request(1));
+    client.streams[0]?.claim(shop);
+    await client.send(onStreams(3 * HANDLERS_MAX, make, 1));
+    assert.deepEqual([client.goAway, client.closedStreams], [null, client.streams.length - 1]);
+    assert.ok(client.streams.length <= 2 * HANDLERS_MAX);
+  });
+}
+
+test("a client that leaves handlers behind is rejected, and the others aren't", async () => {
+  let caller: typeof shop | null = null;
+  const started: ServerStream[] = [];
+  const client = await RawClient.connect({
+    handle: (stream) => {
+      if (!stream.claim(caller)) return null;
+      started.push(stream);
+      return listener;
+    },
+  });
+  const count = 3 * HANDLERS_MAX;
+  await client.send(onStreams(count, (id) => [frames.request(id), frames.reset(id)]));
+  assert.equal(started.length, HANDLERS_MAX);
+  assert.deepEqual([...new Set(client.resetCodes)], [errorCodes.refusedStream]);
+  caller = shop;
+  await client.send(onStreams(100, (id) => [frames.request(id)], count));
+  assert.equal(started.length, HANDLERS_MAX + 100);
+  caller = null;
+  for (const stream of started.splice(0)) stream.end(trailers);
+  await client.send(onStreams(1, (id) => [frames.request(id)], count + 100));
+  assert.equal(started.length, 1);
 });
 
-test("resets that a client provokes count like its own", async () => {
+test("the rest of a request that the server has reset is ignored", async () => {
   const client = await RawClient.connect();
-  const overflow = (id: number) => [frames.request(id), frames.window(id, 2 ** 31 - 1)];
-  await client.send(onStreams(50_000, overflow));
-  assert.equal(client.goAway, WASTEFUL);
-});
-
-test("slow resets can't pile up handlers that are still at work", async () => {
-  const client = await RawClient.connect();
-  for (let used = 0; used < HANDLERS_MAX; used += 100) {
-    await client.send(onStreams(100, (id) => [frames.request(id), frames.reset(id)], used));
-    await client.wait(1);
-  }
-  await client.send(frames.request(2 * HANDLERS_MAX + 1));
-  assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
-  client.streams[0]?.end(trailers);
-  await client.send(frames.request(2 * HANDLERS_MAX + 3));
-  assert.equal(client.streams.length, HANDLERS_MAX + 1);
+  await client.send(frames.request(1), frames.request(3));
+  client.streams[0]?.claim(shop);
+  client.streams[1]?.abort();
+  const body = times(2 * WASTED_FRAMES_MAX, frames.data(3, Buffer.alloc(1)));
+  await client.send(body, lastHeaders(3, encodeHeaders({ checksum: "1" })));
+  assert.deepEqual([client.goAway, client.resetCodes], [null, [errorCodes.internal]]);
 });
 
 test("a client can cancel all its streams at once, and has no more than the maximum", async () => {
@@ -76,23 +132,30 @@ test("a client can cancel all its streams at once, and has no more than the maxi
   assert.deepEqual([client.goAway, client.closedStreams], [null, STREAMS_MAX]);
 });
 
-test("long-lived streams raise the limit, but only for an authenticated client", async () => {
-  const ignore = (): void => undefined;
-  for (const isAuthenticated of [false, true]) {
-    const client = await RawClient.connect({
-      handle: (stream) => {
-        stream.idleMsMax = Number.POSITIVE_INFINITY;
-        return { received: ignore, ended: ignore, drained: ignore, closed: ignore };
-      },
-    });
-    client.connection.isAuthenticated = isAuthenticated;
-    const limit = STREAMS_MAX + (isAuthenticated ? EXTRA_STREAMS_MAX : 0);
-    await client.send(onStreams(limit + 1, (id) => [frames.request(id)]));
-    assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
-    const announced = client.ofType(frameTypes.settings).at(-1)?.payload.readUInt32BE(2);
-    assert.equal(announced ?? STREAMS_MAX, limit);
-    await client.send(onStreams(limit, (id) => [frames.reset(id)]));
-    assert.equal(client.goAway, null);
+test("long-lived streams raise the limit", async () => {
+  const client = await RawClient.connect({
+    handle: (stream) => {
+      stream.idleMsMax = Number.POSITIVE_INFINITY;
+      return listener;
+    },
+  });
+  const limit = STREAMS_MAX + EXTRA_STREAMS_MAX;
+  await client.send(onStreams(limit + 1, (id) => [frames.request(id)]));
+  assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
+  assert.equal(client.ofType(frameTypes.settings).at(-1)?.payload.readUInt32BE(2), limit);
+  await client.send(onStreams(limit, (id) => [frames.reset(id)]));
+  assert.equal(client.goAway, null);
+});
+
+test("streams raise the limit if they wait for their client, but not for the node", async () => {
+  for (const waitsFor of ["request", "reader", "node"]) {
+    const client = await RawClient.connect();
+    if (waitsFor === "reader") await client.send(frames.setting(settingIds.initialWindowSize, 0));
+    const body = waitsFor === "request" ? frames.data : frames.end;
+    await client.send(onStreams(STREAMS_MAX, (id) => [frames.request(id), body(id, trailers)]));
+    await client.wait(2);
+    await client.send(frames.request(2 * STREAMS_MAX + 1));
+    assert.equal(client.streams.length, STREAMS_MAX + (waitsFor === "node" ? 0 : 1), waitsFor);
   }
 });
 
@@ -100,12 +163,11 @@ for (const [name, frame] of Object.entries({
   pings: frames.ping(),
   settings: frames.setting(settingIds.enablePush, 0),
   priorities: framesOf(frameTypes.priority)(1, Buffer.alloc(5)),
-  "empty data": frames.data(1),
   "unknown frames": framesOf(0xfe)(0),
 })) {
   test(`a flood of ${name} ends the connection`, async () => {
     const client = await RawClient.connect();
-    await client.send(frames.request(1), times(WASTED_FRAMES_MAX - 1, frame));
+    await client.send(frames.request(1), times(WASTED_FRAMES_MAX, frame));
     assert.equal(client.goAway, null);
     await client.send(frame);
     assert.deepEqual([client.goAway, client.state], [WASTEFUL, "ended"]);
@@ -137,22 +199,61 @@ test("a client that causes control frames and doesn't read them is cut off", asy
   assert.ok(client.received.length <= pingsMax + 102);
 });
 
-test("a header block has a limit in frames, in bytes and after decompression", async () => {
-  const begin = framesOf(frameTypes.headers)(1, requestBlock);
-  const more = framesOf(frameTypes.continuation);
-  const kept = Buffer.concat([
-    Buffer.from([0x3f, 0xe1, 0x1f, 0x40, 1, 0x61, 126]),
-    Buffer.alloc(126),
-  ]);
-  for (const attack of [
-    [begin, times(FRAMES_PER_BLOCK_MAX, more(1))],
-    [begin, more(1, fullFrame)],
-    [frames.request(1, Buffer.concat([kept, Buffer.alloc(200, 0x80 | 62)]))],
+test("a request with too many or too long headers fails alone", async () => {
+  const tooMany = Buffer.alloc(FIELDS_MAX + 1, 0x90);
+  const kept = Buffer.from([0x3f, 0xe1, 0x1f, 0x40, 1, 0x61, 126, ...Buffer.alloc(126, "a")]);
+  const long = encodeHeaders({ long: "a".repeat(60 * payloadBytesMax) });
+  const first = long.subarray(0, -60 * payloadBytesMax);
+  for (const request of [
+    [frames.request(3, Buffer.concat([requestBlock, tooMany]))],
+    [frames.request(3, Buffer.concat([kept, Buffer.alloc(120, 0x80 | 62)]))],
+    [
+      framesOf(frameTypes.headers)(3, first),
+      times(59, framesOf(frameTypes.continuation)(3, fullFrame)),
+      framesOf(frameTypes.continuation, frameFlags.endHeaders)(3, fullFrame),
+    ],
   ]) {
     const client = await RawClient.connect();
-    await client.send(...attack);
-    assert.match(client.goAway ?? "", /^11 .* 16384 bytes \(limits.headerBytesMax\)/);
+    await client.send(frames.request(1), ...request, frames.end(3, fullFrame), frames.request(5));
+    const [response] = client.ofType(frameTypes.headers);
+    const [status] = new HeaderDecoder(4096).decode(response?.payload ?? trailers) ?? [];
+    assert.deepEqual([response?.streamId, status?.value], [3, "431"]);
+    await client.send(lastHeaders(5, tooMany));
+    assert.deepEqual([client.goAway, client.resetCodes], [null, [errorCodes.protocol]]);
+    assert.deepEqual([client.streams.length, client.closedStreams], [2, 1]);
   }
+});
+
+test("an endless header block ends the connection", async () => {
+  const client = await RawClient.connect();
+  const more = times(FRAMES_PER_BLOCK_MAX, framesOf(frameTypes.continuation)(1));
+  await client.send(framesOf(frameTypes.headers)(1, requestBlock), more);
+  assert.equal(client.goAway, "11 a header block has over 128 frames");
+});
+
+test("long header blocks use up a time slice sooner than short ones", async () => {
+  const client = await RawClient.connect();
+  const block = Buffer.alloc(payloadBytesMax, 0x82);
+  client.connection.receive(onStreams(20, (id) => [frames.request(id, block)]));
+  assert.ok(client.isPaused);
+});
+
+test("calls move to another connection if its window stays used up", async () => {
+  const client = await RawClient.connect({ stalledMs: 10_000 });
+  await client.send(frames.request(1), frames.request(3), frames.request(5));
+  for (const stream of client.streams) stream.idleMsMax = Number.POSITIVE_INFINITY;
+  client.streams[0]?.write(Buffer.alloc(1_000_000));
+  await client.send();
+  client.streams[1]?.write(Buffer.alloc(10));
+  await client.wait(STARVED_MS_MAX / 1000);
+  await client.send(frames.window(0, 1));
+  await client.wait(STARVED_MS_MAX / 1000);
+  assert.equal(client.goAway, null);
+  await client.wait(1);
+  assert.deepEqual([lastIdsOf(client), client.closedStreams], [[LOWER31_BITS], 0]);
+  await client.wait(5);
+  const resetIds = client.ofType(frameTypes.reset).map(({ streamId }) => streamId);
+  assert.deepEqual([resetIds, client.state], [[3], "open"]);
 });
 
 test("floods on many connections leave time to heartbeats and to quiet clients", async () => {

@@ -2,6 +2,9 @@
  * The server's side of an HTTP/2 connection (RFC 9113). It knows nothing of gRPC, TLS or clocks:
  * it gets bytes and ticks, and calls a handler for each request. Everything that a client can make
  * it keep or do has a limit. ADR 9 explains why this isn't node:http2.
+ *
+ * A proxy puts the calls of many clients on one connection. So only frames that a proxy never
+ * passes on may cause a `ConnectionError`. Whatever a single call can cause ends only that call.
  */
 
 import type { FrameQueue } from "./frame-queue.ts";
@@ -21,12 +24,16 @@ import {
   unpadded,
   WINDOW_BYTES_MAX,
 } from "./frames.ts";
+import { Handlers } from "./handlers.ts";
+import type { HeaderField } from "./hpack.ts";
 import {
   areTrailers,
   checkPriority,
   type HeaderBlock,
   HeaderReader,
+  mayBeTrailers,
   type RequestHeaders,
+  tooLargeResponse,
   toRequestHeaders,
 } from "./request-headers.ts";
 import { Sender } from "./sender.ts";
@@ -44,24 +51,31 @@ import {
 export const STREAMS_MAX = 1000;
 /**
  * Watches and waiting locks raise that limit in steps, because the call that they wait for would
- * otherwise be queued behind them forever. The next two limits grow by as much.
+ * otherwise be queued behind them forever. So do streams that wait for their client. The handler
+ * charges each stream to its client's memory. The limits on handlers and waste grow by as much.
  */
 export const EXTRA_STREAMS_MAX = 15_000;
 const EXTRA_STREAMS_STEP = 500;
-/** Handlers continue after a reset, so closed streams count ("rapid reset", CVE-2023-44487). */
-export const HANDLERS_MAX: number = 2 * STREAMS_MAX;
 /**
- * Allowance for frames that lead to no response: resets, pings, settings, empty and invalid frames.
- * Time and responses restore it, because gRPC clients ping after responses to estimate bandwidth.
+ * Allowance for pings, settings and unknown frames, and another one for calls that fail without a
+ * response. Time and responses restore both. gRPC clients ping after responses to estimate
+ * bandwidth, and Go's proxies when they cancel a call, so each request also allows a ping.
  */
 export const WASTED_FRAMES_MAX: number = 2 * STREAMS_MAX;
 const WASTED_FRAMES_PER_SECOND = 100;
+/** Reset streams that are remembered, because their client may have sent more in the meantime. */
+const RESET_IDS_MAX = 128;
+/** How long a connection still takes requests after it has asked for another one to be used. */
+export const NOTICE_MS = 2_000;
+/** How long the connection's window can be used up before new calls go to another connection. */
+export const STARVED_MS_MAX = 5_000;
 /** Frames of one read that never wait, so that floods don't delay quiet clients. */
 export const PROMPT_FRAMES = 16;
 /** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
 
 const noBytes = Buffer.alloc(0);
+const noHeaders: RequestHeaders = new Map();
 
 /** The part of a socket that a connection uses. */
 export interface Wire {
@@ -91,7 +105,10 @@ export interface ConnectionSetup {
 type Phase = "preface" | "settings" | "open" | "draining" | "ended";
 
 export class Connection {
-  /** Its client has shown who it is, so it isn't cut off when many others flood the server. */
+  /**
+   * One of its calls has shown an identity, so floods don't end the connection. That protects the
+   * calls on it, and grants nothing to any of them.
+   */
   isAuthenticated = false;
   readonly #wire: Wire;
   readonly #setup: ConnectionSetup;
@@ -104,14 +121,20 @@ export class Connection {
   #phase: Phase = "preface";
   /** The highest ID that the client has used before the connection began to drain. */
   #lastStreamId = 0;
-  #handlers = 0;
+  readonly #handlers = new Handlers();
+  /** The oldest comes first. */
+  readonly #resetIds = new Set<number>();
   /** Of the previous request, until the next tick. */
-  #lastFields: HeaderBlock["fields"] = [];
+  #lastFields: readonly HeaderField[] = [];
   #lastHeaders: RequestHeaders | null = null;
-  /** The IDs of the streams that have no time limit. */
+  /** The IDs of the streams that have no time limit, or have waited for their client. */
   readonly #longLived = new Set<number>();
+  #tooLarge: Buffer | null = null;
   #extraStreams = 0;
   #wastedFrames = 0;
+  #wastedCalls = 0;
+  /** Time until it drains, once it has announced that. */
+  #noticeMs: number | null = null;
   #usedWindowBytes = 0;
   #idleMs = 0;
 
@@ -122,7 +145,7 @@ export class Connection {
     this.#sender = new Sender({
       write: (bytes, written) => wire.write(bytes, written),
       sent: (streamId, isComplete) => {
-        this.#wastedFrames = Math.max(0, this.#wastedFrames - 2);
+        this.#restoreAllowances(2);
         this.#streams.get(streamId)?.sent(isComplete);
       },
     });
@@ -130,9 +153,12 @@ export class Connection {
       sender: this.#sender,
       stalledMs: setup.stalledMs,
       initialWindowBytes: DEFAULT_WINDOW_BYTES,
-      handled: () => {
-        this.#handlers -= 1;
+      handlers: this.#handlers,
+      claim: (client) => {
+        this.isAuthenticated ||= client !== null;
+        return this.#handlers.allows(client, this.#extraStreams);
       },
+      sendReset: (streamId, code) => this.#sendReset(streamId, code),
       closed: ({ id }) => {
         this.#forget(id);
         this.#longLived.delete(id);
@@ -183,9 +209,17 @@ export class Connection {
 
   tick(elapsedMs: number): void {
     this.#toHeaders([]);
-    const restored = (WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000;
-    this.#wastedFrames = Math.max(0, this.#wastedFrames - restored);
-    for (const stream of this.#streams.values()) stream.tick(elapsedMs);
+    this.#restoreAllowances((WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000);
+    for (const stream of this.#streams.values()) {
+      // Streams without a listener aren't charged to any client.
+      if (stream.waitsForClient && stream.listener !== null) this.#addLongLived(stream.id);
+      stream.tick(elapsedMs);
+    }
+    if (this.#noticeMs !== null) {
+      this.#noticeMs -= elapsedMs;
+      if (this.#noticeMs <= 0) this.drain();
+    }
+    this.#relieveStarved(this.#sender.tick(elapsedMs));
     if (this.#streams.size > 0) return;
     const { prefaceMs, keepAliveMs } = this.#setup;
     const idleMs = this.#idleMs;
@@ -193,6 +227,24 @@ export class Connection {
     if (this.#phase !== "ended") {
       if (idleMs >= (this.#phase === "open" ? keepAliveMs : prefaceMs)) this.drain();
     } else if (idleMs >= Math.max(LINGER_MS, this.#setup.stalledMs)) this.#wire.destroy();
+  }
+
+  /**
+   * The responses that one client of a proxy doesn't read can use up the connection's window, and
+   * only the proxy can free it. The other clients have to continue on another connection.
+   */
+  #relieveStarved(starvedMs: number): void {
+    if (starvedMs > STARVED_MS_MAX) this.#retire("the connection's window is used up");
+    if (starvedMs <= this.#setup.stalledMs) return;
+    for (const id of this.#sender.starvedIds) this.#streams.get(id)?.abort();
+  }
+
+  /** Drains after a notice, so that no request is lost: a proxy can't repeat a body (§6.8). */
+  #retire(reason: string): void {
+    if (this.#phase !== "open" || this.#noticeMs !== null) return;
+    this.#noticeMs = NOTICE_MS;
+    const words = encodeWords(LOWER31_BITS, errorCodes.none);
+    this.#control(frameTypes.goAway, Buffer.concat([words, Buffer.from(reason)]));
   }
 
   /** Returns false if the rest has to wait. */
@@ -203,14 +255,10 @@ export class Connection {
         if (!this.#frames.readPreface()) return true;
         this.#phase = "settings";
       }
-      for (
-        let count = 0;
-        count < PROMPT_FRAMES || frameQueue.hasTime || this.#frames.isEmpty;
-        count += 1
-      ) {
+      for (let count = 0; count < PROMPT_FRAMES || frameQueue.hasTime || this.#frames.isEmpty; ) {
         const frame = this.#frames.next();
         if (frame === null) return true;
-        frameQueue.countFrame();
+        count += frameQueue.countFrame(frame);
         this.#take(frame);
         this.#sender.checkBacklog();
       }
@@ -263,36 +311,51 @@ export class Connection {
         this.#reset(streamId, errorCode ?? errorCodes.protocol);
       return;
     }
-    if (streamId % 2 === 0 || streamId <= this.#lastStreamId) {
-      throw protocolError(`a request can't have the stream ID ${streamId}`);
-    }
-    if (this.#phase === "draining") return;
+    if (streamId % 2 === 1 && streamId > this.#lastStreamId) {
+      if (this.#phase !== "draining") this.#open(streamId, endsStream, fields);
+    } else if (streamId % 2 === 1 && mayBeTrailers(block)) this.#takeLateFrame(streamId);
+    else throw protocolError(`a request can't have the stream ID ${streamId}`);
+  }
+
+  #open(streamId: number, endsStream: boolean, fields: HeaderBlock["fields"]): void {
     this.#lastStreamId = streamId;
-    const headers = this.#toHeaders(fields);
+    this.#wastedFrames = Math.max(0, this.#wastedFrames - 1);
+    const headers = fields === null ? noHeaders : this.#toHeaders(fields);
     const isFull =
       this.#streams.size >= STREAMS_MAX + this.#extraStreams ||
-      this.#handlers >= HANDLERS_MAX + this.#extraStreams;
+      this.#handlers.isFull(this.#extraStreams);
     if (headers === null || isFull) {
       this.#reset(streamId, headers === null ? errorCodes.protocol : errorCodes.refusedStream);
       return;
     }
     const stream = new Stream(streamId, headers, this.#owner);
     this.#streams.set(streamId, stream);
-    this.#handlers += 1;
     this.#idleMs = 0;
-    stream.listener = this.#setup.handle(stream);
-    if (stream.listener === null) {
-      this.#handlers -= 1;
-      this.#reset(streamId, errorCodes.refusedStream);
-      return;
+    if (fields === null) {
+      this.#tooLarge ??= tooLargeResponse(this.#setup.headerBytesMax);
+      stream.end(this.#tooLarge);
+    } else {
+      stream.listener = this.#setup.handle(stream);
+      if (stream.listener === null) {
+        this.#reset(streamId, errorCodes.refusedStream);
+        stream.end(noBytes);
+        return;
+      }
     }
+    if (!this.#streams.has(streamId)) return;
     if (stream.idleMsMax === Number.POSITIVE_INFINITY) this.#addLongLived(streamId);
     const errorCode = endsStream ? stream.receive(noBytes, 0, true) : null;
     if (errorCode !== null) this.#reset(streamId, errorCode);
   }
 
+  /** A part of a request whose stream is closed. After our reset, it was on its way (§5.1). */
+  #takeLateFrame(streamId: number): void {
+    if (this.#phase === "draining" || this.#resetIds.has(streamId)) this.#wasteCall();
+    else this.#reset(streamId, errorCodes.streamClosed);
+  }
+
   /** Calls often repeat the previous call's fields from the HPACK table, and share its headers. */
-  #toHeaders(fields: HeaderBlock["fields"]): RequestHeaders | null {
+  #toHeaders(fields: readonly HeaderField[]): RequestHeaders | null {
     const last = this.#lastFields;
     if (fields.length !== last.length || fields.some((field, at) => field !== last[at])) {
       this.#lastFields = fields;
@@ -315,7 +378,7 @@ export class Connection {
 
   #addLongLived(streamId: number): void {
     const needed = Math.min(this.#longLived.add(streamId).size, EXTRA_STREAMS_MAX);
-    if (!this.isAuthenticated || needed < this.#extraStreams + EXTRA_STREAMS_STEP) return;
+    if (needed < this.#extraStreams + EXTRA_STREAMS_STEP) return;
     this.#extraStreams += EXTRA_STREAMS_STEP;
     const limit = STREAMS_MAX + this.#extraStreams;
     this.#control(frameTypes.settings, encodeSettings([[settingIds.maxConcurrentStreams, limit]]));
@@ -325,17 +388,15 @@ export class Connection {
     const { streamId, flags, payload } = frame;
     const piece = unpadded(frame);
     const isLast = (flags & frameFlags.endStream) !== 0;
-    if (piece.length === 0 && !isLast) this.#waste();
+    if (piece.length === 0 && !isLast) this.#wasteCall();
     this.#usedWindowBytes += payload.length;
     if (this.#usedWindowBytes >= CONNECTION_WINDOW_BYTES / 2) {
       this.#control(frameTypes.windowUpdate, encodeWords(this.#usedWindowBytes));
       this.#usedWindowBytes = 0;
     }
     const stream = this.#find(streamId);
-    if (stream === null && this.#phase === "draining") return;
-    const errorCode = stream
-      ? stream.receive(piece, payload.length, isLast)
-      : errorCodes.streamClosed;
+    if (stream === null) this.#takeLateFrame(streamId);
+    const errorCode = stream?.receive(piece, payload.length, isLast) ?? null;
     if (errorCode !== null) this.#reset(streamId, errorCode);
   }
 
@@ -356,7 +417,7 @@ export class Connection {
   #takeReset({ streamId }: Frame): void {
     const stream = this.#find(streamId);
     // To cancel after the first response is how clients end calls that could go on.
-    if (stream?.isResponded === false) this.#waste();
+    if (stream?.isResponded === false) this.#wasteCall();
     stream?.close();
   }
 
@@ -387,16 +448,37 @@ export class Connection {
 
   /** Counts as waste, or a client could provoke the resets it may not send (CVE-2025-8671). */
   #reset(streamId: number, code: number): void {
-    this.#waste();
-    this.#sender.control({
-      type: frameTypes.reset,
-      flags: 0,
-      streamId,
-      payload: encodeWords(code),
-    });
+    this.#wasteCall();
+    this.#sendReset(streamId, code);
     this.#streams.get(streamId)?.close();
   }
 
+  #sendReset(streamId: number, code: number): void {
+    const payload = encodeWords(code);
+    this.#sender.control({ type: frameTypes.reset, flags: 0, streamId, payload });
+    if (this.#resetIds.add(streamId).size <= RESET_IDS_MAX) return;
+    const [oldest = 0] = this.#resetIds;
+    this.#resetIds.delete(oldest);
+  }
+
+  /**
+   * Any client of a proxy can cause this, so it ends no other call. The frame queue and the limit
+   * on handlers bound its cost. A connection with authenticated calls isn't even retired: watches
+   * would keep one retired connection after another open, until the node accepts no more.
+   */
+  #wasteCall(): void {
+    if (this.isAuthenticated) return;
+    this.#wastedCalls += 1;
+    if (this.#wastedCalls <= WASTED_FRAMES_MAX + this.#extraStreams) return;
+    this.#retire("too many calls led to no response");
+  }
+
+  #restoreAllowances(frames: number): void {
+    this.#wastedFrames = Math.max(0, this.#wastedFrames - frames);
+    this.#wastedCalls = Math.max(0, this.#wastedCalls - frames);
+  }
+
+  /** For frames that a proxy sends only on its own behalf. @throws ConnectionError */
   #waste(frames = 1): void {
     this.#wastedFrames += frames;
     if (this.#wastedFrames <= WASTED_FRAMES_MAX + this.#extraStreams) return;

@@ -4,9 +4,12 @@
  * heartbeats for seconds.
  */
 import type { TaskQueue } from "../../../service/index.ts";
+import { type Frame, frameTypes } from "./frames.ts";
 
 /** The estimated cost of a frame, which saves reading the clock. A time slice has 1,024 at most. */
 export const FRAME_MS: number = 10 / 1024;
+/** Decoding this many bytes of headers can take as long as a frame. */
+const HEADER_BYTES_PER_FRAME = 256;
 /** Unauthenticated connections that can wait. Each holds up to three reads of 64 KiB. */
 export const WAITING_ANONYMOUS_MAX = 256;
 
@@ -23,8 +26,12 @@ export class FrameQueue {
     return this.#tasks.hasTime;
   }
 
-  countFrame(): void {
-    this.#tasks.charge(FRAME_MS);
+  /** Charges a frame to the time slice. Returns the number of ordinary frames that it equals. */
+  countFrame({ type, payload }: Frame): number {
+    const isHeaders = type === frameTypes.headers || type === frameTypes.continuation;
+    const frames = isHeaders ? 1 + Math.floor(payload.length / HEADER_BYTES_PER_FRAME) : 1;
+    this.#tasks.charge(frames * FRAME_MS);
+    return frames;
   }
 
   /** Calls `resume` in a later time slice. Returns false if too many connections wait already. */

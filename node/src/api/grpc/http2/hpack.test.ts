@@ -20,7 +20,7 @@ test("the requests of RFC 7541, C.4 are decoded", () => {
     "828684418cf1e3c2e5f23a6ba0ab90f4ff",
     "828684be5886a8eb10649cbf",
     "828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf",
-  ].map((block) => decoder.decode(hex(block)).map(({ name, value }) => `${name} ${value}`));
+  ].map((block) => decoder.decode(hex(block))?.map(({ name, value }) => `${name} ${value}`));
   assert.deepEqual(blocks[2], [
     ":method GET",
     ":scheme https",
@@ -32,8 +32,39 @@ test("the requests of RFC 7541, C.4 are decoded", () => {
 
 test("a block has a maximum number of fields", () => {
   const decoder = new HeaderDecoder(65_536);
-  assert.equal(decoder.decode(Buffer.alloc(FIELDS_MAX, 0x82)).length, FIELDS_MAX);
-  assert.throws(() => decoder.decode(Buffer.alloc(FIELDS_MAX + 1, 0x82)), /over 128 headers/);
+  assert.equal(decoder.decode(Buffer.alloc(FIELDS_MAX, 0x82))?.length, FIELDS_MAX);
+  assert.equal(decoder.decode(Buffer.alloc(FIELDS_MAX + 1, 0x82)), null);
+});
+
+/** A field that goes into the table. */
+function kept(name: string, value: string): Buffer {
+  return Buffer.concat([hex("40"), encodeHeaders({ [name]: value }).subarray(2)]);
+}
+
+test("a block above the limits changes the table like any other, however it's split", () => {
+  const tooMany = Buffer.alloc(FIELDS_MAX + 1, 0x82);
+  const unkept = encodeHeaders({ long: "a".repeat(20_000) }).subarray(1);
+  for (const size of [1, 2, 3, 200, 16_384]) {
+    const decoder = new HeaderDecoder(4096);
+    const decode = (...parts: readonly Buffer[]) => {
+      const block = Buffer.concat(parts);
+      for (let at = 0; at < block.length; at += size) decoder.push(block.subarray(at, at + size));
+      return decoder.decode(Buffer.alloc(0))?.map(({ name }) => name) ?? null;
+    };
+    assert.equal(decode(kept("a", "1"), tooMany, kept("b", "2".repeat(300))), null);
+    assert.equal(decode(unkept, kept("c", "3")), null);
+    assert.deepEqual(decode(hex("bebfc0")), ["c", "b", "a"]);
+    assert.equal(decode(kept("d".repeat(20_000), "4"), kept("e", "5")), null);
+    assert.deepEqual(decode(hex("be")), ["e"]);
+    assert.throws(() => decode(hex("bf")), /unknown index/);
+  }
+});
+
+test("a block can't end inside a field", () => {
+  const long = kept("a", "1".repeat(20_000));
+  for (const length of [1, 2, 3, 4, 100]) {
+    assert.throws(() => new HeaderDecoder(4096).decode(long.subarray(0, length)), /incomplete/);
+  }
 });
 
 test("Huffman padding is a short run of ones, and EOS is no symbol", () => {

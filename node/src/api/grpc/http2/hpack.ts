@@ -1,17 +1,15 @@
 /** Header compression (RFC 7541). Reads all of it, and writes only uncompressed fields. */
-import { ConnectionError, errorCodes, overloaded, ownCopy } from "./frames.ts";
+import { ConnectionError, errorCodes, ownCopy } from "./frames.ts";
 import { decodeHuffman } from "./huffman.ts";
-
-export interface HeaderField {
-  readonly name: string;
-  readonly value: string;
-  /** It has only characters that HTTP/2 allows. Checked once, however often a client uses it. */
-  readonly isValid: boolean;
-}
 
 const TABLE_BYTES_MAX = 4_096;
 /** A field can take one byte to send, and much longer to check. gRPC's clients send a dozen. */
 export const FIELDS_MAX = 128;
+/** A longer string doesn't fit into the table, because a Huffman code has at most 30 bits. */
+const TABLE_STRING_BYTES_MAX = 4 * TABLE_BYTES_MAX;
+/** Replaces a string that was skipped. Like the original, it empties the table (§4.4). */
+const skipped = " ".repeat(TABLE_BYTES_MAX);
+const noBytes = Buffer.alloc(0);
 /** What a field counts in addition to its name and value (§4.1). */
 const FIELD_OVERHEAD_BYTES = 32;
 /** No index or length in a block of an allowed size needs more than four extra bytes. */
@@ -20,12 +18,21 @@ const INTEGER_SHIFT_MAX = 21;
 const VALID_NAME = /^:?[!#$%&'*+.^_`|~0-9a-z-]+$/;
 const INVALID_VALUE = /[\0\r\n]/;
 
-function toField(name: string, value: string): HeaderField {
-  return {
-    name,
-    value,
-    isValid: VALID_NAME.test(name) && !INVALID_VALUE.test(value),
-  };
+export class HeaderField {
+  readonly name: string;
+  readonly value: string;
+  #isValid: boolean | null = null;
+
+  constructor(name: string, value: string) {
+    this.name = name;
+    this.value = value;
+  }
+
+  /** It has only characters that HTTP/2 allows. Checked once, however often a client uses it. */
+  get isValid(): boolean {
+    this.#isValid ??= VALID_NAME.test(this.name) && !INVALID_VALUE.test(this.value);
+    return this.#isValid;
+  }
 }
 
 function bytesOf({ name, value }: HeaderField): number {
@@ -45,21 +52,35 @@ transfer-encoding|user-agent|vary|via|www-authenticate`
   .split(/\|\n?/)
   .map((entry) => {
     const [name = "", value = ""] = entry.split("=");
-    return toField(name, value);
+    return new HeaderField(name, value);
   });
 
 function invalid(what: string): ConnectionError {
   return new ConnectionError(errorCodes.compression, `a header block has ${what}`);
 }
 
-/** Decodes the header blocks of one connection, in their order. */
+/**
+ * Decodes the header blocks of one connection, in their order. It also reads a block that exceeds
+ * the limits to its end, without keeping it, because later requests depend on the table.
+ */
 export class HeaderDecoder {
   readonly #listBytesMax: number;
   /** The newest field is the last. */
   readonly #table: HeaderField[] = [];
   #tableBytes = 0;
   #tableBytesMax = TABLE_BYTES_MAX;
-  /** Position in the block that is being decoded. */
+  /** Of the current block. null: it exceeds a limit. */
+  #fields: HeaderField[] | null = [];
+  #listBytes = 0;
+  #next: "field" | "name" | "value" = "field";
+  /** The name of the current literal field, and whether the field goes into the table. */
+  #name = "";
+  #isKept = false;
+  /** The start of a number or a string that the next fragment continues. */
+  #rest: Buffer = noBytes;
+  /** What is left of a string that is too long to keep. */
+  #skipBytes = 0;
+  /** Position in the bytes that are being decoded. */
   #at = 0;
 
   /** @param listBytesMax of the decoded fields of one block */
@@ -67,27 +88,77 @@ export class HeaderDecoder {
     this.#listBytesMax = listBytesMax;
   }
 
-  /** @throws ConnectionError, because the table is unusable after a block that was read in part */
-  decode(block: Buffer): readonly HeaderField[] {
-    const fields: HeaderField[] = [];
-    let listBytes = 0;
+  /** Reads a fragment of a block that has more of them. @throws ConnectionError */
+  push(fragment: Buffer): void {
+    const bytes = this.#rest.length === 0 ? fragment : ownCopy(this.#rest, fragment);
     this.#at = 0;
-    while (this.#at < block.length) {
-      const first = block[this.#at] ?? 0;
-      if (first >>> 5 === 0b001) {
-        if (fields.length > 0) throw invalid("a table size after a field");
-        this.#resize(this.#integer(block, 5));
-        continue;
-      }
-      const field = first >= 0x80 ? this.#find(this.#integer(block, 7)) : this.#literal(block);
-      // One byte can stand for a field of 4 KiB.
-      listBytes += bytesOf(field);
-      if (listBytes > this.#listBytesMax) throw headersTooLong(this.#listBytesMax);
-      if (fields.length === FIELDS_MAX)
-        throw overloaded(`a request has over ${FIELDS_MAX} headers`);
-      fields.push(field);
+    this.#skip(bytes, this.#skipBytes);
+    let start = this.#at;
+    while (start < bytes.length && this.#step(bytes)) start = this.#at;
+    this.#rest = start < bytes.length ? ownCopy(bytes.subarray(start)) : noBytes;
+  }
+
+  /**
+   * Reads the last fragment of a block. Returns null if its fields are too many or too long.
+   * @throws ConnectionError
+   */
+  decode(fragment: Buffer): readonly HeaderField[] | null {
+    this.push(fragment);
+    if (this.#next !== "field" || this.#rest.length > 0 || this.#skipBytes > 0) {
+      throw invalid("an incomplete field");
     }
+    const fields = this.#fields;
+    this.#fields = [];
+    this.#listBytes = 0;
     return fields;
+  }
+
+  /** Reads a number or a string. Returns false if it's incomplete. */
+  #step(bytes: Buffer): boolean {
+    if (this.#next === "field") return this.#beginField(bytes);
+    const text = this.#string(bytes);
+    if (text === null) return false;
+    if (this.#next === "name") {
+      this.#name = text;
+      this.#next = "value";
+      return true;
+    }
+    const field = new HeaderField(this.#name, text);
+    this.#name = "";
+    this.#next = "field";
+    this.#add(field);
+    if (this.#isKept) {
+      this.#table.push(field);
+      this.#tableBytes += bytesOf(field);
+      this.#evict();
+    }
+    return true;
+  }
+
+  /** §6 */
+  #beginField(bytes: Buffer): boolean {
+    const first = bytes[this.#at] ?? 0;
+    // The first bit that is set says what follows, and the number has the bits after it.
+    const prefixBits = Math.max(4, 31 - Math.clz32(first));
+    const number = this.#integer(bytes, prefixBits);
+    if (number === null) return false;
+    if (prefixBits === 7) this.#add(this.#find(number));
+    else if (prefixBits === 5) this.#resize(number);
+    else {
+      this.#isKept = prefixBits === 6;
+      this.#next = number === 0 ? "name" : "value";
+      if (number > 0) this.#name = this.#find(number).name;
+    }
+    return true;
+  }
+
+  #add(field: HeaderField): void {
+    // One byte can stand for a field of 4 KiB.
+    this.#listBytes += bytesOf(field);
+    if (this.#listBytes > this.#listBytesMax || this.#fields?.length === FIELDS_MAX) {
+      this.#fields = null;
+    }
+    this.#fields?.push(field);
   }
 
   #find(index: number): HeaderField {
@@ -99,20 +170,8 @@ export class HeaderDecoder {
     return field;
   }
 
-  #literal(block: Buffer): HeaderField {
-    const isKept = ((block[this.#at] ?? 0) & 0x40) !== 0;
-    const index = this.#integer(block, isKept ? 6 : 4);
-    const name = index === 0 ? this.#string(block) : this.#find(index).name;
-    const field = toField(name, this.#string(block));
-    if (isKept) {
-      this.#table.push(field);
-      this.#tableBytes += bytesOf(field);
-      this.#evict();
-    }
-    return field;
-  }
-
   #resize(bytesMax: number): void {
+    if (this.#listBytes > 0) throw invalid("a table size after a field");
     if (bytesMax > TABLE_BYTES_MAX) throw invalid(`a table size above ${TABLE_BYTES_MAX}`);
     this.#tableBytesMax = bytesMax;
     this.#evict();
@@ -126,41 +185,45 @@ export class HeaderDecoder {
     }
   }
 
-  #byte(block: Buffer): number {
-    const byte = block[this.#at];
-    if (byte === undefined) throw invalid("an incomplete field");
-    this.#at += 1;
-    return byte;
-  }
-
-  /** §5.1 */
-  #integer(block: Buffer, prefixBits: number): number {
+  /** §5.1. Returns null if it's incomplete. */
+  #integer(bytes: Buffer, prefixBits: number): number | null {
     const prefixMax = (1 << prefixBits) - 1;
-    let value = this.#byte(block) & prefixMax;
+    let value = (bytes[this.#at] ?? 0) & prefixMax;
+    this.#at += 1;
     if (value < prefixMax) return value;
     for (let shift = 0; shift <= INTEGER_SHIFT_MAX; shift += 7) {
-      const byte = this.#byte(block);
+      const byte = bytes[this.#at];
+      if (byte === undefined) return null;
+      this.#at += 1;
       value += (byte & 0x7f) << shift;
       if (byte < 0x80) return value;
     }
     throw invalid("a number that is too large");
   }
 
-  /** §5.2 */
-  #string(block: Buffer): string {
-    const isHuffman = (block[this.#at] ?? 0) >= 0x80;
-    const length = this.#integer(block, 7);
+  /** §5.2. Returns null if it's incomplete. */
+  #string(bytes: Buffer): string | null {
+    const isHuffman = (bytes[this.#at] ?? 0) >= 0x80;
+    const length = this.#integer(bytes, 7);
+    if (length === null) return null;
+    if (length > Math.max(this.#listBytesMax, TABLE_STRING_BYTES_MAX)) {
+      this.#fields = null;
+      this.#skip(bytes, length);
+      return skipped;
+    }
     const start = this.#at;
     this.#at += length;
-    if (this.#at > block.length) throw invalid("an incomplete field");
+    if (this.#at > bytes.length) return null;
     return isHuffman
-      ? decodeHuffman(block.subarray(start, this.#at))
-      : block.toString("latin1", start, this.#at);
+      ? decodeHuffman(bytes.subarray(start, this.#at))
+      : bytes.toString("latin1", start, this.#at);
   }
-}
 
-export function headersTooLong(bytesMax: number): ConnectionError {
-  return overloaded(`a request's headers exceed ${bytesMax} bytes (limits.headerBytesMax)`);
+  #skip(bytes: Buffer, length: number): void {
+    const present = Math.min(length, bytes.length - this.#at);
+    this.#at += present;
+    this.#skipBytes = length - present;
+  }
 }
 
 function encodeString(text: string): Buffer {

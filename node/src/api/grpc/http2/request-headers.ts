@@ -6,11 +6,11 @@ import {
   frameFlags,
   frameTypes,
   LOWER31_BITS,
-  ownCopy,
+  overloaded,
   protocolError,
   unpadded,
 } from "./frames.ts";
-import { HeaderDecoder, type HeaderField, headersTooLong } from "./hpack.ts";
+import { encodeHeaders, FIELDS_MAX, HeaderDecoder, type HeaderField } from "./hpack.ts";
 
 /** The first value of each name that the server reads. */
 export type RequestHeaders = ReadonlyMap<string, string>;
@@ -18,11 +18,12 @@ export type RequestHeaders = ReadonlyMap<string, string>;
 export interface HeaderBlock {
   readonly streamId: number;
   readonly endsStream: boolean;
-  readonly fields: readonly HeaderField[];
+  /** null: they are too many or too long. */
+  readonly fields: readonly HeaderField[] | null;
 }
 
-/** Empty CONTINUATION frames would never reach the limit in bytes. */
-export const FRAMES_PER_BLOCK_MAX = 64;
+/** Ends an endless block. That's 2 MiB, twice what Caddy and Traefik accept from their clients. */
+export const FRAMES_PER_BLOCK_MAX = 128;
 const PRIORITY_BYTES = 5;
 
 /** Checks the priority fields at the start of `bytes`, which have no other effect. */
@@ -43,17 +44,14 @@ function fragmentOf(frame: Frame): Buffer {
 }
 
 interface Unfinished extends Omit<HeaderBlock, "fields"> {
-  readonly fragments: Buffer[];
-  bytes: number;
+  frames: number;
 }
 
 export class HeaderReader {
-  readonly #bytesMax: number;
   readonly #decoder: HeaderDecoder;
   #unfinished: Unfinished | null = null;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
     this.#decoder = new HeaderDecoder(bytesMax);
   }
 
@@ -71,23 +69,35 @@ export class HeaderReader {
       const endsStream = (flags & frameFlags.endStream) !== 0;
       const fragment = fragmentOf(frame);
       if (isLast) return { streamId, endsStream, fields: this.#decoder.decode(fragment) };
-      const fragments = [ownCopy(fragment)];
-      this.#unfinished = { streamId, endsStream, fragments, bytes: fragment.length };
+      this.#decoder.push(fragment);
+      this.#unfinished = { streamId, endsStream, frames: 1 };
       return null;
     }
     if (type !== frameTypes.continuation || before?.streamId !== streamId) {
       throw protocolError("the frames of a header block must follow each other");
     }
-    before.fragments.push(ownCopy(frame.payload));
-    before.bytes += frame.payload.length;
-    if (before.bytes > this.#bytesMax || before.fragments.length > FRAMES_PER_BLOCK_MAX) {
-      throw headersTooLong(this.#bytesMax);
+    before.frames += 1;
+    if (before.frames > FRAMES_PER_BLOCK_MAX) {
+      throw overloaded(`a header block has over ${FRAMES_PER_BLOCK_MAX} frames`);
     }
-    if (!isLast) return null;
+    if (!isLast) {
+      this.#decoder.push(frame.payload);
+      return null;
+    }
     this.#unfinished = null;
-    const fields = this.#decoder.decode(Buffer.concat(before.fragments));
-    return { streamId, endsStream: before.endsStream, fields };
+    return { streamId, endsStream: before.endsStream, fields: this.#decoder.decode(frame.payload) };
   }
+}
+
+/** The whole response to headers above the limits. The client may speak gRPC or plain HTTP. */
+export function tooLargeResponse(bytesMax: number): Buffer {
+  const limits = `${FIELDS_MAX} headers of ${bytesMax} bytes in all`;
+  return encodeHeaders({
+    ":status": "431",
+    "content-type": "application/grpc",
+    "grpc-status": "8",
+    "grpc-message": `kvcluster: HEADERS_TOO_LARGE: send at most ${limits}`,
+  });
 }
 
 const requiredNames = [":method", ":scheme", ":path"];
@@ -131,5 +141,10 @@ export function toRequestHeaders(
 }
 
 export function areTrailers({ endsStream, fields }: HeaderBlock): boolean {
-  return endsStream && fields.every(isRegular);
+  return endsStream && fields?.every(isRegular) === true;
+}
+
+/** Whether it can only be the end of an earlier request, however malformed. */
+export function mayBeTrailers({ endsStream, fields }: HeaderBlock): boolean {
+  return endsStream && (fields ?? []).every(({ name }) => name[0] !== ":");
 }

@@ -105,6 +105,7 @@ export class Sender {
   /** Responses that wait only for the connection's window. */
   readonly #starved = new Set<Response>();
   #windowBytes = DEFAULT_WINDOW_BYTES;
+  #starvedMs = 0;
   #isFull = false;
   #isScheduled = false;
 
@@ -153,8 +154,21 @@ export class Sender {
   /** @throws ConnectionError */
   growWindow(bytes: number): void {
     this.#windowBytes += bytes;
+    this.#starvedMs = 0;
     if (this.#windowBytes > WINDOW_BYTES_MAX) throw windowTooLarge();
     if (this.#starved.size > 0) this.#schedule();
+  }
+
+  /** Returns how long responses have waited for the connection's window to grow. */
+  tick(elapsedMs: number): number {
+    const isStarved = this.#windowBytes === 0 && this.#starved.size > 0;
+    this.#starvedMs = isStarved ? this.#starvedMs + elapsedMs : 0;
+    return this.#starvedMs;
+  }
+
+  /** The IDs of the streams that wait only for the connection's window. */
+  get starvedIds(): readonly number[] {
+    return Array.from(this.#starved, ({ streamId }) => streamId);
   }
 
   drained(): void {

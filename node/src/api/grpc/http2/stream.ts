@@ -1,5 +1,7 @@
 /** One request and its response on a connection (RFC 9113 §5.1). */
+import type { MemoryClient } from "../../../service/index.ts";
 import { encodeWords, errorCodes, frameTypes } from "./frames.ts";
+import type { Handlers } from "./handlers.ts";
 import type { RequestHeaders } from "./request-headers.ts";
 import { Response, type Sender, WAITING_BYTES_MAX } from "./sender.ts";
 
@@ -30,6 +32,11 @@ export interface ServerStream {
   idleMsMax: number;
   /** Too much of the response waits for the client. */
   readonly isFull: boolean;
+  /**
+   * Says whose call this is, before its work begins. Returns false if that client has canceled too
+   * many unfinished calls on this connection, which it may share with others.
+   */
+  claim(client: MemoryClient): boolean;
   /** Lets the client send more. Call it when all that has arrived was used. */
   requestMore(): void;
   respond(headers: Buffer): void;
@@ -38,15 +45,19 @@ export interface ServerStream {
   /** Every handler must call it, even on a closed stream. Only the first call has an effect. */
   end(trailers: Buffer): void;
   abort(): void;
+  /** Frees the stream at once, and tells the client that it can repeat the request. */
+  reject(): void;
 }
 
 /** What a stream needs of its connection. */
 export interface StreamOwner {
   readonly sender: Sender;
+  readonly handlers: Handlers;
   readonly stalledMs: number;
   /** The client's setting for the window of a new stream. */
   initialWindowBytes: number;
-  handled(): void;
+  claim(client: MemoryClient): boolean;
+  sendReset(streamId: number, code: number): void;
   closed(stream: Stream): void;
 }
 
@@ -57,6 +68,8 @@ export class Stream implements ServerStream {
   listener: StreamListener | null = null;
   idleMsMax: number;
   readonly #owner: StreamOwner;
+  #client: MemoryClient = null;
+  #hasTicked = false;
   #idleMs = 0;
   #windowBytes = STREAM_WINDOW_BYTES;
   #receivedBytes = 0;
@@ -72,6 +85,7 @@ export class Stream implements ServerStream {
     this.response = new Response(id, owner.initialWindowBytes);
     this.idleMsMax = owner.stalledMs;
     this.#owner = owner;
+    owner.handlers.start();
   }
 
   get isFull(): boolean {
@@ -83,9 +97,25 @@ export class Stream implements ServerStream {
     return this.#isResponded;
   }
 
+  /** It has been open for a tick, and its client hasn't ended the request or doesn't read. */
+  get waitsForClient(): boolean {
+    return this.#hasTicked && (this.#isReceiving || this.response.windowBytes <= 0);
+  }
+
+  claim(client: MemoryClient): boolean {
+    if (this.#isClosed) return false;
+    this.#client = client;
+    return this.#owner.claim(client);
+  }
+
   requestMore(): void {
     if (this.#isClosed || !this.#isReceiving || this.#windowBytes > STREAM_WINDOW_BYTES / 2) return;
-    this.#control(frameTypes.windowUpdate, STREAM_WINDOW_BYTES - this.#windowBytes);
+    this.#owner.sender.control({
+      type: frameTypes.windowUpdate,
+      flags: 0,
+      streamId: this.id,
+      payload: encodeWords(STREAM_WINDOW_BYTES - this.#windowBytes),
+    });
     this.#windowBytes = STREAM_WINDOW_BYTES;
   }
 
@@ -104,7 +134,7 @@ export class Stream implements ServerStream {
   end(trailers: Buffer): void {
     if (this.#isHandled) return;
     this.#isHandled = true;
-    this.#owner.handled();
+    this.#owner.handlers.finish(this.#client, this.#isClosed);
     if (this.#isClosed) return;
     this.#idleMs = 0;
     this.idleMsMax = this.#owner.stalledMs;
@@ -118,14 +148,19 @@ export class Stream implements ServerStream {
     this.reset(errorCodes.internal);
   }
 
+  reject(): void {
+    this.reset(errorCodes.refusedStream);
+  }
+
   reset(code: number): void {
-    if (!this.#isClosed) this.#control(frameTypes.reset, code);
+    if (!this.#isClosed) this.#owner.sendReset(this.id, code);
     this.close();
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    if (!this.#isHandled) this.#owner.handlers.abandon(this.#client);
     this.#owner.sender.withdraw(this.response);
     this.#owner.closed(this);
     this.listener?.closed();
@@ -165,6 +200,7 @@ export class Stream implements ServerStream {
   }
 
   tick(elapsedMs: number): void {
+    this.#hasTicked = true;
     // Compared before it's raised, because only a part of the first interval was idle.
     if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
     else this.reset(this.#isSending ? errorCodes.internal : errorCodes.none);
@@ -173,9 +209,5 @@ export class Stream implements ServerStream {
   #hasAnnouncedLength(): boolean {
     const announced = this.headers.get("content-length");
     return announced === undefined || Number(announced) === this.#receivedBytes;
-  }
-
-  #control(type: number, word: number): void {
-    this.#owner.sender.control({ type, flags: 0, streamId: this.id, payload: encodeWords(word) });
   }
 }
