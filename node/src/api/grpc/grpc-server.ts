@@ -25,7 +25,7 @@ import { type CallStream, GrpcCall, type Intake } from "./call-stream.ts";
 import { type Exchange, toExchange } from "./gateway/exchange.ts";
 import { JsonCall } from "./gateway/json-call.ts";
 import { route } from "./gateway/routes.ts";
-import type { RequestHeaders, ServerStream } from "./http2/index.ts";
+import type { ServerStream } from "./http2/index.ts";
 import { Listener, type ListenerSetup, type Origin } from "./listener.ts";
 import { headerNames, StreamSource, toCall } from "./node-call.ts";
 import { withReflection } from "./reflection.ts";
@@ -80,7 +80,7 @@ function toRejection(error: GrpcError): ApiError | null {
   return new ApiError(isTooLarge ? "BODY_TOO_LARGE" : "BAD_REQUEST", error.message);
 }
 
-type AnyStream = Pick<ServerStream, "headers" | "idleMsMax" | "abort">;
+type AnyStream = Pick<ServerStream, "headers" | "idleMsMax" | "abort" | "claim">;
 
 interface Target {
   /** "unknown" without a method, because a client chooses the path. */
@@ -156,7 +156,7 @@ export class GrpcServer {
     const target = this.#targetOf(headers.get(":path") ?? "", origin);
     const { bodies } = this.#setup.service.scheduler;
     const messages = new GrpcCall(stream, this.#admit(stream, target), bodies);
-    if (!holdStream(messages, headers)) return null;
+    if (!holdStream(messages, stream)) return null;
     this.#start(stream, messages, target);
     return messages;
   }
@@ -171,9 +171,9 @@ export class GrpcServer {
     const intake = this.#admit(exchange, target);
     const setup = { ...intake, method, partsMax, queue: service.scheduler.bodies };
     const messages = new JsonCall(exchange, setup);
-    if (!holdStream(messages, exchange.headers)) {
-      // The rejection isn't charged to the budget, so its connection can't collect any more.
-      origin.connection.drain();
+    if (!holdStream(messages, exchange)) {
+      // The rejection isn't charged to the budget, so it must not stay in memory.
+      exchange.reject();
       messages.end(...etcdErrors.tooMany);
     } else if (typeof routed === "string") this.#start(exchange, messages, target);
     else {
@@ -195,7 +195,6 @@ export class GrpcServer {
   #admit(stream: AnyStream, { name, rules, origin }: Target): Intake {
     const { service, limits, timeouts } = this.#setup;
     const admitted = service.admission.open(rules, new StreamSource(name, stream, origin));
-    origin.connection.isAuthenticated ||= admitted.owner !== null;
     return {
       admitted,
       messageBytesMax: rules.requestBytesMax(limits),
@@ -278,12 +277,12 @@ export class GrpcServer {
   }
 }
 
-/** Charges a stream until it closes, which can be long after its response. False: no memory. */
-function holdStream({ admitted }: CallStream, headers: RequestHeaders): boolean {
+/** Charges a stream until it closes, which can be long after its response. False: no room. */
+function holdStream({ admitted }: CallStream, stream: AnyStream): boolean {
   let bytes = STREAM_BYTES;
-  for (const value of headers.values()) bytes += value.length;
-  if (admitted.holdStream(bytes)) return true;
+  for (const value of stream.headers.values()) bytes += value.length;
+  if (stream.claim(admitted.owner) && admitted.holdStream(bytes)) return true;
   admitted.close();
-  void admitted.finish(new ApiError("OVERLOADED", "not enough memory for another stream"));
+  void admitted.finish(new ApiError("OVERLOADED", "the client has too many open streams"));
   return false;
 }
