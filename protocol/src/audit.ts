@@ -3,7 +3,7 @@
  * node writes it, and `kv audit verify` checks it.
  *
  *   start    a new process or file continues after the given seal
- *   request  a request that was executed or rejected
+ *   request  a request that was executed or rejected, a part of one, or a count of several
  *   lost     the number of entries that were dropped
  *   cut      lines up to the given position were missing when the node started
  *   seal     ends a batch: the number of all lines so far without seals, and their hash
@@ -14,6 +14,18 @@
 /** The name of a rotated file of the log `name`. The first one is `name.000001`. */
 export function auditFullName(name: string, number: number): string {
   return `${name}.${String(number).padStart(6, "0")}`;
+}
+
+/**
+ * Entries that aren't changes. Each kind has a limited part of a log's file, and continues in an
+ * overflow log. `rejections` include logins and writes that changed nothing.
+ */
+export const auditExtras = ["reads", "rejections"] as const;
+export type AuditExtra = (typeof auditExtras)[number];
+
+/** The name of an overflow log of the log `name`. It has its own chain and rotated files. */
+export function auditOverflowName(name: string, extra: AuditExtra): string {
+  return `${name}.more-${extra}`;
 }
 
 const FULL_FORM = /^\.\d{6,15}$/;

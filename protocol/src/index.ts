@@ -56,12 +56,15 @@ export {
 } from "./archive-text.ts";
 export { ARRIVAL_BEAT_MS, ArrivalClock, QUEUED_MS_MAX } from "./arrival-clock.ts";
 export {
+  type AuditExtra,
   type AuditLineType,
   type AuditPosition,
+  auditExtras,
   auditFullName,
   auditFullNames,
   auditFullNumber,
   auditLine,
+  auditOverflowName,
   auditPositionOf,
   auditSealOf,
   auditStart,

@@ -21,6 +21,10 @@ export interface AuditChainOptions {
   readonly beginsAnew: boolean;
 }
 
+const TIME_FORM = /^\{"audit":"\w+","time":"([\d:.TZ-]{24})"/;
+const SUPPRESSED_FORM = /,"suppressed":(\d+),"outcome":"[^"]*"\}$/;
+const PART_FORM = /,"part":(\d+),"parts":\d+,"outcome":"[^"]*"\}$/;
+
 function beginHash({ hash }: AuditPosition): Hash {
   return createHash("sha256").update(hash);
 }
@@ -29,6 +33,10 @@ export class AuditChain {
   readonly problems: string[] = [];
   /** Recorded requests, including rejected ones. */
   entries = 0;
+  /** Further requests that entries only count. */
+  suppressed = 0;
+  /** The time of the oldest line, in RFC 3339; null if there is none. */
+  beginsAt: string | null = null;
   /** Entries that the node dropped because its buffer was full. */
   lost = 0;
   /** Lines at the beginning and at the end that no seal covers. */
@@ -68,6 +76,10 @@ export class AuditChain {
       this.#checkSeal(seal);
       return;
     }
+    // A file's first entries are a moment older than its start line.
+    const time = TIME_FORM.exec(text)?.[1];
+    if (time !== undefined && (this.beginsAt === null || time < this.beginsAt))
+      this.beginsAt = time;
     const position = auditPositionOf(text);
     if (type === "start" && position !== null) this.#checkStart(position);
     if (this.#sealed === null) {
@@ -81,7 +93,10 @@ export class AuditChain {
       const missing = position.lines - this.end.lines;
       this.#report(`${missing} lines before it were gone when the node started`);
     }
-    if (type === "request") this.entries += 1;
+    if (type === "request") {
+      if ((PART_FORM.exec(text)?.[1] ?? "1") === "1") this.entries += 1;
+      this.suppressed += Number(SUPPRESSED_FORM.exec(text)?.[1] ?? 0);
+    }
     if (type === "lost") this.lost += Number(/"entries":(\d+)/.exec(text)?.[1] ?? 0);
     this.#hash.update(line);
     this.#unsealed += 1;
@@ -104,6 +119,7 @@ export class AuditChain {
 
   #checkSeal(seal: AuditPosition): void {
     if (this.#sealed === null && this.#options.beginsAnew) {
+      this.deleted = Math.max(0, seal.lines - this.unsealed);
       this.#goOn(seal);
       return;
     }

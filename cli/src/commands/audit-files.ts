@@ -1,7 +1,13 @@
-/** Verifies an audit log together with its rotated files. */
+/** Verifies an audit log together with its rotated files and its overflow logs. */
 import { type FileHandle, open, readdir, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type AuditPosition, auditFullNames, auditPositionOf } from "@kvcluster/protocol";
+import {
+  type AuditPosition,
+  auditExtras,
+  auditFullNames,
+  auditOverflowName,
+  auditPositionOf,
+} from "@kvcluster/protocol";
 import { CommandFailedError, exitCodes } from "../exit-codes.ts";
 import type { Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
@@ -77,23 +83,60 @@ async function checkInput({ streams }: Session): Promise<AuditChain> {
   return chain;
 }
 
+/** Checks the overflow logs of which any file exists. */
+async function checkOverflows(path: string): Promise<readonly [string, AuditChain][]> {
+  const files = await readdir(dirname(path));
+  const found: [string, AuditChain][] = [];
+  for (const name of auditExtras.map((extra) => auditOverflowName(path, extra))) {
+    if (!files.some((file) => file.startsWith(basename(name)))) continue;
+    found.push([name, await checkAuditFiles(name)]);
+  }
+  return found;
+}
+
+function documentOf(chain: AuditChain) {
+  const { problems, beginsAt, entries, suppressed, lost, deleted, unsealed, end } = chain;
+  const isIntact = problems.length === 0;
+  const isWhole = isIntact && deleted === 0 && lost === 0;
+  const counts = { entries, suppressed, lost, deleted, unsealed };
+  return { isIntact, isWhole, beginsAt, ...counts, ...end, problems };
+}
+
+function verdictOf({ problems, deleted, lost }: AuditChain): string {
+  if (problems.length > 0) return "was altered";
+  if (deleted > 0) return "is intact, but its beginning was rotated away";
+  return lost > 0 ? "is intact, but entries were dropped" : "is whole";
+}
+
+function summaryOf(name: string, chain: AuditChain): string {
+  const { beginsAt, entries, suppressed, lost, deleted, unsealed, end } = chain;
+  return [
+    `${name} ${verdictOf(chain)}: ${entries} entries, up to ${end.hash}`,
+    ...(beginsAt === null ? [] : [`it begins at ${beginsAt}`]),
+    ...(deleted === 0 ? [] : [`${deleted} lines before that are in files that are deleted`]),
+    ...(suppressed === 0 ? [] : [`${suppressed} more requests were only counted`]),
+    ...(lost === 0 ? [] : [`${lost} more were dropped because the buffer was full`]),
+    ...(unsealed === 0 ? [] : [`${unsealed} lines have no seal here and can't be checked`]),
+  ].join("\n  ");
+}
+
 export async function verifyAuditLog(
   session: Session,
   [path = ""]: readonly string[],
 ): Promise<void> {
   assertNamed("the file", path);
   const chain = path === "-" ? await checkInput(session) : await checkAuditFiles(path);
-  const { problems, entries, lost, deleted, unsealed, end } = chain;
-  const notes = [
-    ...(lost === 0 ? [] : [`${lost} more were dropped because the buffer was full`]),
-    ...(deleted === 0 ? [] : [`${deleted} lines before them are in files that are deleted`]),
-    ...(unsealed === 0 ? [] : [`${unsealed} lines have no seal here and can't be checked`]),
-  ];
-  const summary = [`${entries} entries, up to ${end.hash}`, ...notes].join("\n  ");
-  const isWhole = problems.length === 0;
-  const document = { isWhole, entries, lost, deleted, unsealed, ...end, problems };
-  await session.print(document, isWhole ? `the log is whole: ${summary}` : summary);
-  if (isWhole) return;
+  const overflows = path === "-" ? [] : await checkOverflows(path);
+  const problems = [chain, ...overflows.map(([, one]) => one)].flatMap((one) => one.problems);
+  const own = documentOf(chain);
+  const others = overflows.map(([file, one]) => ({ file, ...documentOf(one) }));
+  const isIntact = problems.length === 0;
+  const isWhole = [own, ...others].every((one) => one.isWhole);
+  const used = overflows.filter(([, one]) => one.entries + one.deleted + one.problems.length > 0);
+  const summaries = [summaryOf("the log", chain), ...used.map((one) => summaryOf(...one))];
+  const document = { ...own, isIntact, isWhole, problems, overflows: others };
+  await session.print(document, summaries.join("\n"));
+  if (isIntact) return;
   const more = problems.length > SHOWN_MAX ? [`and ${problems.length - SHOWN_MAX} more`] : [];
   const shown = [...problems.slice(0, SHOWN_MAX), ...more].join("\n  ");
   throw new CommandFailedError(`the log isn't as it was written:\n  ${shown}`, exitCodes.error);

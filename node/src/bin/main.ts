@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
-import { destination, type Logger, pino } from "pino";
+import { type Logger, pino } from "pino";
 import { AuditFileError, AuthConfigurationError } from "../auth/index.ts";
 import {
   type Config,
@@ -19,6 +19,7 @@ import { CryptoError } from "../crypto/index.ts";
 import { addon } from "../native/index.ts";
 import { type NodeProcess, startNodeProcess } from "../server/node-process.ts";
 import { createRealRuntime } from "../server/real-runtime.ts";
+import { StandardOutput } from "../server/standard-output.ts";
 import { version } from "../server/version.ts";
 import { StorageError } from "../storage/index.ts";
 import { collectNearLimit } from "./memory-pressure.ts";
@@ -57,9 +58,12 @@ function readConfig(): Config {
   }
 }
 
-/** Logs synchronously, so that the last line before a crash isn't lost. */
-function createLog({ logLevel, name }: Config): Logger {
-  return pino({ level: logLevel, base: { node: name } }, destination({ dest: 1, sync: true }));
+function createLog({ logLevel, name }: Config, stdout: StandardOutput): Logger {
+  const log = pino({ level: logLevel, base: { node: name } }, stdout);
+  stdout.onDropped = (lines) => {
+    log.error({ lines }, "dropped log lines because standard output wasn't read in time");
+  };
+  return log;
 }
 
 function exitCodeOf(error: unknown): number {
@@ -71,7 +75,7 @@ function exitCodeOf(error: unknown): number {
   return isListen ? exitCodes.listen : exitCodes.crashed;
 }
 
-async function start(config: Config, log: Logger): Promise<NodeProcess> {
+async function start(config: Config, log: Logger, stdout: StandardOutput): Promise<NodeProcess> {
   const runtime = createRealRuntime((error) => {
     log.fatal({ err: error }, `fatal error: ${error.message}`);
     process.exit(exitCodes.crashed);
@@ -81,7 +85,7 @@ async function start(config: Config, log: Logger): Promise<NodeProcess> {
     runtime.fatal(reason instanceof Error ? reason : new Error(String(reason)));
   });
   try {
-    return await startNodeProcess({ config, log, runtime });
+    return await startNodeProcess({ config, log, stdout, runtime });
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
     log.fatal({ err: error }, `failed to start: ${message}`);
@@ -137,7 +141,8 @@ function tuneCollector(config: Config): void {
 
 process.on("SIGTERM", endWhileStarting);
 const config = readConfig();
-const log = createLog(config);
+const stdout = StandardOutput.open();
+const log = createLog(config, stdout);
 const tuning = effectiveTuning(config);
 log.info({ version, node: process.version, config: effectiveConfig(config), tuning }, "starting");
 if (addon.problem !== "") {
@@ -146,7 +151,7 @@ if (addon.problem !== "") {
 if (process.argv.some((word) => word.startsWith(`--${TUNING_FLAG}`))) {
   log.warn(`--${TUNING_FLAG} is for tests only. Don't use it in production`);
 }
-void start(config, log).then((running) => {
+void start(config, log, stdout).then((running) => {
   stopAtSignal(running, log);
   tuneCollector(config);
   // Code that runs once for each batch would stay unoptimized for thousands of writes.

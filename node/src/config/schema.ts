@@ -301,7 +301,7 @@ const auditSchema = section({
   file: text("Path of the audit log, or `-` for standard output. Empty disables the audit log.", {
     default: "",
   }),
-  fileBytesMax: bytes("Size at which the file is rotated.", {
+  fileBytesMax: bytes("Size of the entries about changes at which the file is rotated.", {
     min: mebibyte,
     max: 64 * gibibyte,
     default: 100 * mebibyte,

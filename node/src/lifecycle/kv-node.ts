@@ -16,6 +16,7 @@ import {
   type AppliedListeners,
   type ClientIdentity,
   type Divergence,
+  type ExpiredLease,
   type HashComparison,
   type Identity,
   type JoinRequest,
@@ -154,6 +155,7 @@ export interface KvNodeSetup {
   readonly runtime: Runtime;
   readonly log: Logger;
   onTiming(timing: StorageTiming): void;
+  onLeaseExpired(expired: ExpiredLease): void;
   /** The disk has failed: the process must exit. */
   onFatal(error: StorageError): void;
 }
@@ -475,6 +477,7 @@ export class KvNode implements NodeService {
         onDiverged: (divergence) => log.error(...describeDivergence(divergence)),
         onHashesDiffer: (comparison) => log.warn(...describeComparison(comparison)),
         onPendingChanges: (pending) => logPending(log, pending),
+        onLeaseExpired: (expired) => this.#setup.onLeaseExpired(expired),
       },
       keys: this.#setup.keys,
       isArchived: this.#setup.destination !== undefined,

@@ -65,17 +65,37 @@ export type ReplicaErrorCode =
   | "SHARDING_INVALID"
   | "SHARDING_CONFLICT";
 
+/**
+ * The outcome of a proposal that ended with OUTCOME_UNKNOWN: its result, or null if it will never
+ * be applied. It stays pending if this node never finds out, so nothing may wait for it.
+ */
+export type LateOutcome = Promise<CommandResult | null>;
+
 /** An expected failure of a request. Only OUTCOME_UNKNOWN means that a write may take effect. */
 export class ReplicaError extends Error {
   override readonly name = "ReplicaError";
   readonly code: ReplicaErrorCode;
   /** CHANGE_REJECTED: the core's reason. */
   readonly reason: RejectionReason | null;
+  /** OUTCOME_UNKNOWN: set if the outcome may still become known. */
+  late: LateOutcome | null = null;
   constructor(code: ReplicaErrorCode, detail: string, reason: RejectionReason | null = null) {
     super(detail);
     this.code = code;
     this.reason = reason;
   }
+}
+
+/** Creates an OUTCOME_UNKNOWN error whose outcome may become known later. */
+export function unknownOutcome(detail: string, late: LateOutcome | null): ReplicaError {
+  const error = new ReplicaError("OUTCOME_UNKNOWN", detail);
+  error.late = late;
+  return error;
+}
+
+/** The late outcome of any error; null if it has none. */
+export function lateOutcomeOf(error: unknown): LateOutcome | null {
+  return error instanceof ReplicaError ? error.late : null;
 }
 
 /** Numbers of lease changes that this node has applied, and of renewals it served as leader. */

@@ -13,7 +13,7 @@ export type {
   ReplicaService,
   ReplicaStatus,
 } from "./api.ts";
-export { ReplicaError } from "./api.ts";
+export { type LateOutcome, lateOutcomeOf, ReplicaError, unknownOutcome } from "./api.ts";
 export { announcementOf } from "./cluster-settings/agreement.ts";
 export type {
   Consistency,
@@ -32,6 +32,7 @@ export type {
   Applied,
   ComparedHashes,
   Divergence,
+  ExpiredLease,
   ForwardedProposal,
   ForwardRejection,
   HashComparison,
@@ -61,6 +62,7 @@ export type {
   UsageMeter,
 } from "./ports.ts";
 export { Replica } from "./replica.ts";
+export { LateOutcomes } from "./requests/late-outcomes.ts";
 export type {
   EventsResult,
   GetResult,

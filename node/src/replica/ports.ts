@@ -112,6 +112,14 @@ export type LeaseChange =
     >)
   | { readonly type: LeaseEnd; readonly lease: bigint };
 
+/** An expiry that has deleted keys. */
+export interface ExpiredLease {
+  readonly lease: bigint;
+  readonly revision: Revision;
+  /** The number of keys. */
+  readonly deleted: number;
+}
+
 /** The outcome of one call of `Storage.apply`. */
 export interface Applied {
   readonly summary: StateSummary;
@@ -418,6 +426,8 @@ export interface ReplicaObserver {
   onHashesDiffer(comparison: HashComparison): void;
   /** On the leader: the members that block a change of settings have changed. Empty: none do. */
   onPendingChanges(pending: readonly PendingChange[]): void;
+  /** An expiry that this node proposed as the leader was applied. */
+  onLeaseExpired?(expired: ExpiredLease): void;
 }
 
 /** The dependencies of the driver. */

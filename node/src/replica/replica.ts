@@ -12,7 +12,12 @@ import {
   type RaftStatus,
   type SnapshotMetadata,
 } from "../raft/index.ts";
-import type { ReplicaCounters, ReplicaService, ReplicaStatus } from "./api.ts";
+import {
+  lateOutcomeOf,
+  type ReplicaCounters,
+  type ReplicaService,
+  type ReplicaStatus,
+} from "./api.ts";
 import { Applier } from "./applier.ts";
 import { Health } from "./checks/health.ts";
 import { SettingsAgreement } from "./cluster-settings/agreement.ts";
@@ -96,7 +101,7 @@ export class Replica implements ReplicaService {
     this.#leases = createLeases(setup, {
       status: () => this.#loop.status,
       confirm: () => this.readBarrier(options.healthTimeoutMs),
-      propose: (command) => this.propose(command, options.healthTimeoutMs),
+      propose: (command) => this.#proposeForLeases(command),
     });
     this.#pending = [this.#forwarding, this.#admin, this.#reads, this.#leases];
     this.#health = new Health({ ...options, learnerGapMax: options.raft.promotionGapMax });
@@ -232,6 +237,20 @@ export class Replica implements ReplicaService {
       keyNeeds: this.#agreement.keyNeeds,
       unreadable: this.#retirement.unreadable,
     };
+  }
+
+  /** Reports expiries, which are the only changes of keys that no client requests. */
+  #proposeForLeases(command: Command): Promise<CommandResult> {
+    const { options, observer } = this.#setup;
+    const proposed = this.propose(command, options.healthTimeoutMs);
+    const step = command.type === "shard" ? command.step : command;
+    if (step.type !== "expireLease" && step.type !== "endGuest") return proposed;
+    void proposed.catch(lateOutcomeOf).then((result) => {
+      if (result?.type !== "deleted" || result.count === 0) return;
+      const { revision, count: deleted } = result;
+      observer.onLeaseExpired?.({ lease: step.lease, revision, deleted });
+    });
+    return proposed;
   }
 
   #counters(): ReplicaCounters {

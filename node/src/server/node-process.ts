@@ -32,6 +32,7 @@ import type { BackupPort } from "../service/index.ts";
 import {
   type OwnHistory,
   type PeerQueries,
+  recordExpiry,
   type Sealer,
   Service,
   type ShardAccess,
@@ -40,11 +41,13 @@ import {
 import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
+import type { StandardOutput } from "./standard-output.ts";
 import { version } from "./version.ts";
 
 export interface NodeProcessSetup {
   readonly config: Config;
   readonly log: Logger;
+  readonly stdout: StandardOutput;
   readonly runtime: Runtime;
 }
 
@@ -100,11 +103,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   const peerCertificate = requirePeerCertificate(auth, config);
   const directory = openDirectory(setup);
   // Only now: no other process of this node writes there.
-  const audit = await openAuditLog(config.audit, {
-    node: config.name,
-    log,
-    freeBytesMin: (volumeBytes) => lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
-  });
+  const audit = await openAudit(setup);
   if ("haltedAs" in directory) return await startHalted(setup, { auth, audit }, directory);
   const encryption = await openKeys(setup, { auth, audit, directory });
   const usage = new NodeUsage();
@@ -118,6 +117,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
     destination: await loadDestination(config, encryption),
     usage,
     onTiming: (timing) => observe(metrics, timing),
+    onLeaseExpired: (expired) => recordExpiry(audit, config.name, expired),
     onFatal: (error) => setup.runtime.fatal(error),
   });
   const history: OwnHistory = (everyMs, sinceMs) => made.history(everyMs, sinceMs);
@@ -161,6 +161,15 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
       clearInterval(keeping);
     },
   };
+}
+
+function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog | null> {
+  return openAuditLog(config.audit, {
+    node: config.name,
+    log,
+    freeBytesMin: (volumeBytes) => lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
+    writeStdout: (lines) => stdout.writeAll(lines),
+  });
 }
 
 /** A node without continuous backups doesn't spend memory on their libraries. */

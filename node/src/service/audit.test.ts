@@ -19,11 +19,10 @@ import {
 import { makeEtcd } from "../../testing/api/grpc/etcd.ts";
 import { deleteOf, putOf, rangeOf } from "../../testing/api/grpc/requests.ts";
 import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
+import { type Entry, requestsIn } from "../../testing/auth/audit-log.ts";
 import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 import { AuditLog } from "../auth/audit/audit-log.ts";
-import { NAMED_BYTES_MAX } from "./audit.ts";
-
-type Entry = Readonly<Record<string, unknown>>;
+import { NAME_CHARS_MAX } from "../auth/audit/entry-lines.ts";
 
 /** Entries of the audit log that a task has left, without their times. */
 async function auditOf<T extends AsyncDisposable>(
@@ -94,9 +93,9 @@ test("writes over HTTP", async () => {
   ]);
 });
 
-test("a batch with long keys names some of them, and counts the others", async () => {
+test("a batch with long keys is recorded completely, but its rejection isn't", async () => {
   const keys = Array.from({ length: 100 }, (_, i) => `${i}/`.padEnd(4096, "k"));
-  const operations = keys.map((key) => ({ type: "delete", key }));
+  const operations = keys.map((key) => ({ type: "put", key, value: "" }));
   const grants = [{ prefix: "a/", verbs: ["write"] }] as const;
   const entries = await auditOf(makeApi, async ({ send, bearer }) => {
     const request = { method: "POST", url: "/v1/batch", payload: { operations } } as const;
@@ -104,14 +103,37 @@ test("a batch with long keys names some of them, and counts the others", async (
     const headers = { authorization: bearer(grants) };
     assert.equal((await send({ ...request, headers })).statusCode, 403);
   });
-  const [done, rejected] = entries;
-  const shown = Math.floor(NAMED_BYTES_MAX / (4096 + 16));
-  assert.deepEqual(done?.["deletes"], keys.slice(0, shown));
-  assert.deepEqual([done?.["more"], rejected?.["more"]], [100 - shown, 100 - shown]);
   assert.deepEqual(
-    rejected?.["ranges"],
-    keys.slice(0, shown).map((key) => ({ keys: [key] })),
+    entries.slice(0, -1).flatMap(({ puts }) => puts),
+    keys,
   );
+  const { ranges, more } = entries.at(-1) ?? {};
+  assert.deepEqual([ranges, more], [[{ keys: [`${keys[0]?.slice(0, NAME_CHARS_MAX)}…`] }], 99]);
+});
+
+test("writes that change nothing are counted beyond a budget", async () => {
+  const url = `/v1/kv/${"%01".repeat(1000)}`;
+  const entries = await auditOf(makeApi, async ({ send }) => {
+    for (let i = 0; i < 200; i += 1) await send({ method: "DELETE", url });
+  });
+  assert.match(JSON.stringify(entries[0]), /"base64":"AQEB/);
+  assert.ok(entries.length < 200);
+  assert.equal(requestsIn(entries), 200);
+});
+
+test("a repeated write names the revision of its first attempt", async () => {
+  const entries = await auditOf(makeApi, async ({ send }) => {
+    const put = { method: "PUT", url: "/v1/kv/a", payload: VALUE } as const;
+    const headers = { "idempotency-key": "0123456789abcdef" };
+    for (const request of [{ ...put, headers }, put, { ...put, headers }]) await send(request);
+  });
+  assert.deepEqual(entries[2], {
+    ...who,
+    action: "put",
+    keys: ["a"],
+    repeats: 1,
+    outcome: "REPEATED",
+  });
 });
 
 test("rejections, with what was asked for", async () => {

@@ -3,11 +3,17 @@
  * gate returns only wrapped ports to writers, so every change is recorded with its outcome.
  */
 import { isUtf8 } from "node:buffer";
+import { randomUUID } from "node:crypto";
 import type { AuditInUse } from "@kvcluster/protocol";
 import { allOperations, type Command, type CommandResult, type Transaction } from "../kv/index.ts";
-import type { ReplicaPort } from "../replica/index.ts";
+import {
+  type ExpiredLease,
+  type LateOutcome,
+  lateOutcomeOf,
+  type ReplicaPort,
+} from "../replica/index.ts";
 import type { AdminPort, ReplicaAdmin } from "./admin/port.ts";
-import { ApiError, codeOf } from "./api-error.ts";
+import { ApiError, codeOf, toApiError } from "./api-error.ts";
 import type { Identity, KeyRange, Permission } from "./authorization.ts";
 
 /** The connection that a request came from: a socket. */
@@ -28,6 +34,9 @@ interface Requester {
   readonly peer?: Peer | undefined;
 }
 
+/** The issuer under which the audit log records what a member does. */
+export const MEMBER_ISSUER = "kvcluster members";
+
 /** How a socket for both families shows IPv4. */
 const MAPPED_START = "::ffff:";
 
@@ -47,56 +56,71 @@ export interface AuditEntry {
   readonly outcome: string;
 }
 
+/** An entry that may only be counted. If `about` is a function, it's then never called. */
+export interface LazyAuditEntry extends Omit<AuditEntry, "about"> {
+  readonly about: object | (() => object);
+}
+
+/** Room in the audit log's queue for the entry of a change that is in progress. */
+export interface AuditReservation {
+  record(entry: AuditEntry): void;
+  /** Call it once, whether an entry was recorded or not. */
+  release(): void;
+}
+
 /** The audit log. auth/audit/ implements it. Calls queue the entry and don't wait for the disk. */
 export interface Audit {
   /** Prefixes whose reads are recorded, too. */
   readonly readRanges: readonly KeyRange[];
   /**
-   * Call this before an audited action.
+   * Call this before an action that `note` records.
    * @throws ApiError OVERLOADED if the log is blocked, so that the action couldn't be recorded
    */
   admit(): void;
-  /** Records an action with its outcome. */
+  /**
+   * Call this before a change. If the client has used up its share of the queue, it returns a
+   * promise, and waits for up to `waitMs`.
+   * @param chars the size of the entry's `about` (`charsOf`)
+   * @throws ApiError OVERLOADED as `admit`, or if there is no room and nothing may be dropped
+   */
+  reserve(
+    actor: Actor,
+    chars: number,
+    waitMs: number,
+  ): AuditReservation | Promise<AuditReservation>;
+  /** Records a change that has no reservation, because no request waits for it. */
   record(actor: Actor, entry: AuditEntry): void;
-  /** Records a rejected request. It's rate-limited per client. */
-  reject(actor: Actor, entry: AuditEntry): void;
+  /** Records a read before it's served. @throws ApiError OVERLOADED as `reserve` */
+  recordRead(actor: Actor, entry: AuditEntry): void;
+  /** Records a rejected request. Beyond a budget, it's only counted, which is cheap. */
+  reject(actor: Actor, entry: LazyAuditEntry): void;
+  /** Like `reject`, with a budget of its own, for a login or a write that changed nothing. */
+  note(actor: Actor, entry: LazyAuditEntry): void;
   stats(): AuditStats;
 }
 
 /** Counters since the process started. */
 export type AuditStats = AuditInUse;
 
+/** The size of a value in JSON, roughly, and without escapes. */
+export function charsOf(value: unknown): number {
+  if (typeof value === "string") return value.length + 3;
+  if (typeof value !== "object" || value === null) return 8;
+  let chars = 12;
+  for (const item of Array.isArray(value) ? value : Object.values(value)) chars += charsOf(item);
+  return chars;
+}
+
 type Name = string | { readonly base64: string };
 
-/** Keys that are no text are shown in base64. */
+/** Matches a control character that takes six characters in JSON. */
+const CONTROL_FORM = /[^\t\n\r -\uffff]/;
+
+/** Keys that are no text are shown in base64. So a name is at most twice as long as its key. */
 function nameOf(key: Uint8Array): Name {
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
-  return isUtf8(bytes) ? bytes.toString("utf8") : { base64: bytes.toString("base64") };
-}
-
-/**
- * Maximum size of the keys that one entry lists. A transaction can have thousands of 4 KiB each.
- */
-export const NAMED_BYTES_MAX = 65_536;
-/** What a key takes in an entry beside its bytes. */
-const NAME_BYTES = 16;
-
-interface Named<T> {
-  readonly shown: readonly T[];
-  /** How many there are beyond them; nothing when they are all. */
-  readonly rest: { readonly more?: number };
-}
-
-/** The first ones of a list, as far as an entry names them. */
-function nameFirst<T>(all: readonly T[], bytesOf: (one: T) => number): Named<T> {
-  let bytes = 0;
-  const end = all.findIndex((one) => {
-    bytes += NAME_BYTES + bytesOf(one);
-    return bytes > NAMED_BYTES_MAX;
-  });
-  if (end < 0) return { shown: all, rest: {} };
-  const shown = all.slice(0, Math.max(1, end));
-  return { shown, rest: { more: all.length - shown.length } };
+  const text = isUtf8(bytes) ? bytes.toString("utf8") : null;
+  return text === null || CONTROL_FORM.test(text) ? { base64: bytes.toString("base64") } : text;
 }
 
 function namesOf(operations: readonly { readonly key: Uint8Array }[]): readonly Name[] {
@@ -112,9 +136,7 @@ export function describePermissions(permissions: readonly Permission[]): object 
   const ranges = permissions.flatMap((permission) => permission.ranges);
   const [first] = ranges;
   if (first === undefined) return {};
-  if (ranges.length === 1) return rangeNames(first);
-  const { shown, rest } = nameFirst(ranges, ({ start, end }) => start.length + (end?.length ?? 0));
-  return { ranges: shown.map(rangeNames), ...rest };
+  return ranges.length === 1 ? rangeNames(first) : { ranges: ranges.map(rangeNames) };
 }
 
 function isWithin(key: Uint8Array, { start, end }: KeyRange): boolean {
@@ -139,11 +161,13 @@ export function readsRecorded({ readRanges }: Audit, permissions: readonly Permi
   );
 }
 
-/** null: a command that no client asks for, or that only remembers a rejection. */
-function describeCommand(
-  command: Command,
-  result: CommandResult | null,
-): Omit<AuditEntry, "outcome"> | null {
+type Description = Omit<AuditEntry, "outcome">;
+
+/**
+ * @param succeeded which branch of a transaction ran; null if that isn't known
+ * @returns null for a command that no client asks for, or that only remembers a rejection
+ */
+function describeCommand(command: Command, succeeded: boolean | null): Description | null {
   const { type: action } = command;
   switch (command.type) {
     case "put": {
@@ -156,34 +180,31 @@ function describeCommand(
     case "deleteRange":
       return { action, about: rangeNames(command) };
     case "batch": {
-      const { shown, rest } = nameFirst(command.operations, ({ key }) => key.length);
-      const puts = namesOf(shown.filter(({ type }) => type === "put"));
-      const deletes = namesOf(shown.filter(({ type }) => type === "delete"));
-      return { action, about: { puts, deletes, ...rest } };
+      const puts = namesOf(command.operations.filter(({ type }) => type === "put"));
+      const deletes = namesOf(command.operations.filter(({ type }) => type === "delete"));
+      return { action, about: { puts, deletes } };
     }
     case "transaction":
-      return { action, about: describeWrites(command, result) };
+      return { action, about: describeWrites(command, succeeded) };
     case "grantLease":
     case "revokeLease":
       return { action, about: { lease: `${command.lease}` } };
     case "import": {
       const { step } = command;
       const changes = "changes" in step ? step.changes : [];
-      const { shown, rest } = nameFirst(changes, ({ key }) => key.length);
-      return { action, about: { step: step.type, keys: namesOf(shown), ...rest } };
+      return { action, about: { step: step.type, keys: namesOf(changes) } };
     }
     case "compact":
       return { action, about: { before: command.revision } };
     case "idempotent":
-      return describeCommand(command.command, result);
+      return describeCommand(command.command, succeeded);
     default:
       return null;
   }
 }
 
 /** The writes of the branch that ran, or of both if that isn't known. Nested ones count in full. */
-function describeWrites({ success, failure }: Transaction, result: CommandResult | null): object {
-  const succeeded = result?.type === "transaction" ? result.succeeded : null;
+function describeWrites({ success, failure }: Transaction, succeeded: boolean | null): object {
   const branches = {
     success: succeeded === false ? [] : success,
     failure: succeeded ? [] : failure,
@@ -192,31 +213,95 @@ function describeWrites({ success, failure }: Transaction, result: CommandResult
     if (one.type === "put") return { type: "put", start: one.key, end: null };
     return one.type === "delete" ? { type: "delete", ...one.range } : [];
   });
-  const { shown, rest } = nameFirst(writes, ({ start, end }) => start.length + (end?.length ?? 0));
   const keys = (type: string): readonly Name[] =>
-    shown.flatMap((one) => (one.type === type && one.end === null ? [nameOf(one.start)] : []));
-  const ranges = shown.filter(({ end }) => end !== null).map(rangeNames);
+    writes.flatMap((one) => (one.type === type && one.end === null ? [nameOf(one.start)] : []));
+  const ranges = writes.filter(({ end }) => end !== null).map(rangeNames);
   return {
     puts: keys("put"),
     deletes: keys("delete"),
     ...(ranges.length > 0 && { ranges }),
-    ...rest,
   };
 }
 
-function describeResult(result: CommandResult): { outcome: string; about: object } {
+/** The entry of a command that was applied. */
+function entryOf({ action, about }: Description, result: CommandResult): AuditEntry {
   const { type, revision } = result;
-  if (type === "failed") return { outcome: result.code, about: {} };
-  // The same request was executed before, and has its entry.
-  if (type === "repeated") return { outcome: "REPEATED", about: {} };
-  return {
-    outcome: "OK",
-    about: type === "deleted" ? { revision, deleted: result.count } : { revision },
-  };
+  if (type === "failed") return { action, about, outcome: result.code };
+  if (type === "repeated") return { action, about, outcome: "REPEATED" };
+  const deleted = type === "deleted" ? { deleted: result.count } : {};
+  return { action, about: { ...about, revision, ...deleted }, outcome: "OK" };
+}
+
+function hasChanged({ action }: Description, result: CommandResult): boolean {
+  switch (result.type) {
+    case "failed":
+    case "repeated":
+      return false;
+    case "deleted":
+      return result.count > 0 || action === "revokeLease";
+    case "batch":
+      return result.puts + result.deletes > 0;
+    case "transaction":
+      return result.changes > 0;
+    default:
+      return true;
+  }
+}
+
+/** A late entry repeats the keys up to this size. They stay in memory until then. */
+const LATE_CHARS_MAX = 1024;
+
+/** What the late entry of a command will say, for each branch of a transaction. */
+interface LateDescriptions {
+  readonly id: string;
+  readonly success: Description;
+  readonly failure: Description;
+}
+
+function describeForLater(command: Command, whole: Description): LateDescriptions {
+  const isShort = charsOf(whole.about) <= LATE_CHARS_MAX;
+  const describe = (succeeded: boolean): Description =>
+    (isShort ? describeCommand(command, succeeded) : null) ?? { action: whole.action, about: {} };
+  return { id: randomUUID(), success: describe(true), failure: describe(false) };
+}
+
+/** The entry of a write whose outcome became known after the client's response. */
+function lateEntryOf(descriptions: LateDescriptions, result: CommandResult | null): AuditEntry {
+  const { id, success, failure } = descriptions;
+  const branch = result?.type === "transaction" ? { succeeded: result.succeeded } : null;
+  const { action, about } = branch?.succeeded === false ? failure : success;
+  const description = { action, about: { ...about, ...branch, resolves: id } };
+  return result === null
+    ? { ...description, outcome: "NOT_APPLIED" }
+    : entryOf(description, result);
+}
+
+/** Records the deletion of a lease's keys, in the name of the leader that decided it. */
+export function recordExpiry(audit: Audit | null, member: string, expired: ExpiredLease): void {
+  const actor = { identity: { issuer: MEMBER_ISSUER, subject: member }, address: "" };
+  const about = { ...expired, lease: `${expired.lease}` };
+  audit?.record(actor, { action: "expireLease", about, outcome: "OK" });
 }
 
 type Args<M extends keyof ReplicaPort> = Parameters<ReplicaPort[M]>;
 type Result<M extends keyof ReplicaPort> = ReturnType<ReplicaPort[M]>;
+
+/** It keeps neither the command nor the request's port in memory. */
+function recordLater(
+  late: LateOutcome,
+  descriptions: LateDescriptions,
+  { audit, actor }: { readonly audit: Audit; readonly actor: Actor },
+): void {
+  void late.then((result) => audit.record(actor, lateEntryOf(descriptions, result)));
+}
+
+/** A proposal in progress. */
+interface Write {
+  readonly command: Command;
+  /** With both branches of a transaction. */
+  readonly whole: Description;
+  readonly reservation: AuditReservation;
+}
 
 /** A replica port that records its caller's proposals. */
 export class AuditedReplica implements ReplicaPort {
@@ -231,20 +316,56 @@ export class AuditedReplica implements ReplicaPort {
   }
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    const entry = describeCommand(command, null);
-    if (entry === null) return await this.#replica.propose(command, deadlineMs);
-    const { action } = entry;
-    return await recorded(this.#audit, this.#actor, {
-      entry,
-      act: () => this.#replica.propose(command, deadlineMs),
-      describe: (result) => {
-        const { outcome, about } = describeResult(result);
-        // The transaction is tried again, and its client never hears of it.
-        if (outcome === "CONFLICT") return null;
-        if (result.type === "transaction" && result.changes === 0) return null;
-        return { action, outcome, about: { ...describeCommand(command, result)?.about, ...about } };
-      },
-    });
+    const whole = describeCommand(command, null);
+    if (whole === null) return await this.#replica.propose(command, deadlineMs);
+    let leftMs = deadlineMs;
+    let reservation = this.#audit.reserve(this.#actor, charsOf(whole.about), deadlineMs / 2);
+    if (reservation instanceof Promise) {
+      const endsAtMs = performance.now() + deadlineMs;
+      reservation = await reservation;
+      leftMs = Math.max(1, endsAtMs - performance.now());
+    }
+    const write = { command, whole, reservation };
+    try {
+      const result = await this.#replica.propose(command, leftMs);
+      if (result.type === "repeated") await this.#recordRepeat(whole, result.record);
+      else this.#recordResult(write, result);
+      return result;
+    } catch (error) {
+      this.#recordError(write, error);
+      throw error;
+    } finally {
+      reservation.release();
+    }
+  }
+
+  #recordResult({ command, whole, reservation }: Write, result: CommandResult): void {
+    // The transaction is tried again, and its client never hears of it.
+    if (result.type === "failed" && result.code === "CONFLICT") return;
+    if (hasChanged(whole, result)) {
+      const ran = result.type === "transaction" ? describeCommand(command, result.succeeded) : null;
+      reservation.record(entryOf(ran ?? whole, result));
+    } else if (result.type !== "transaction") this.#audit.note(this.#actor, entryOf(whole, result));
+  }
+
+  /** Names the revision of the first attempt, whose node may never have learned it. */
+  async #recordRepeat({ action, about }: Description, record: number): Promise<void> {
+    // The caller reads the record, too, and reports a failure.
+    const first = await this.#replica.idempotencyRecord(record).catch(() => undefined);
+    const repeats = first?.result.type === "failed" ? undefined : first?.result.revision;
+    this.#audit.note(this.#actor, { action, about: { ...about, repeats }, outcome: "REPEATED" });
+  }
+
+  #recordError({ command, whole, reservation }: Write, error: unknown): void {
+    const { code: outcome, extras } = toApiError(error, true);
+    const late = lateOutcomeOf(error);
+    if (extras.outcome !== "unknown") this.#audit.note(this.#actor, { ...whole, outcome });
+    else if (late === null) reservation.record({ ...whole, outcome });
+    else {
+      const descriptions = describeForLater(command, whole);
+      reservation.record({ ...whole, about: { ...whole.about, id: descriptions.id }, outcome });
+      recordLater(late, descriptions, { audit: this.#audit, actor: this.#actor });
+    }
   }
 
   readBarrier(...args: Args<"readBarrier">): Result<"readBarrier"> {
@@ -327,27 +448,26 @@ export function auditedNode(node: AdminPort, audit: Audit, actor: Actor): AdminP
 export interface Recorded<T> {
   readonly entry: Omit<AuditEntry, "outcome">;
   readonly act: () => Promise<T>;
-  /** Builds the entry from the result; null skips it. Default: `entry` with the outcome OK. */
-  readonly describe?: (result: T) => AuditEntry | null;
 }
 
-/** Runs an action and records its outcome. @throws as `Audit.admit`, or what the action throws */
+/** Runs an action and records its outcome. @throws as `Audit.reserve`, or what the action throws */
 export async function recorded<T>(audit: Audit, actor: Actor, about: Recorded<T>): Promise<T> {
-  const { entry, act, describe } = about;
-  audit.admit();
+  const { entry, act } = about;
+  const reservation = await audit.reserve(actor, charsOf(entry.about), Number.POSITIVE_INFINITY);
   try {
     const result = await act();
-    const done = describe === undefined ? { ...entry, outcome: "OK" } : describe(result);
-    if (done !== null) audit.record(actor, done);
+    reservation.record({ ...entry, outcome: "OK" });
     return result;
   } catch (error) {
-    audit.record(actor, { ...entry, outcome: codeOf(error) || "INTERNAL" });
+    reservation.record({ ...entry, outcome: codeOf(error) || "INTERNAL" });
     throw error;
+  } finally {
+    reservation.release();
   }
 }
 
 /** What was rejected, and the reason. */
-export interface Rejection extends Omit<AuditEntry, "outcome"> {
+export interface Rejection extends Omit<LazyAuditEntry, "outcome"> {
   readonly error: unknown;
 }
 

@@ -23,6 +23,7 @@ import {
   actorOf,
   auditedNode,
   describePermissions,
+  MEMBER_ISSUER,
   type Peer,
   type Recorded,
   readsRecorded,
@@ -64,9 +65,6 @@ export interface Caller {
 
 /** RFC 3339 has four-digit years, but a token may expire later. */
 const LAST_DATE_MS = Date.UTC(9999, 11, 31);
-
-/** The issuer under which the audit log records what another member requests. */
-const MEMBER_ISSUER = "kvcluster members";
 
 /** The `admin` verb applies to the whole cluster, so it has no ranges. */
 export const ADMIN_PERMISSIONS: readonly Permission[] = [{ verb: "admin", ranges: [] }];
@@ -197,7 +195,7 @@ export class Gate {
       const response = await this.#authorizer.logIn(request, address);
       const identity = this.#authorizer.authenticate(`Bearer ${response.token}`);
       this.#clients.leave(this.#clients.enter(identity), 0);
-      this.#audit?.record({ identity, address }, { action: "login", about: {}, outcome: "OK" });
+      this.#audit?.note({ identity, address }, { action: "login", about: {}, outcome: "OK" });
       return { ...response, identity };
     } catch (error) {
       // An unknown name may be a password in the wrong field.
@@ -386,9 +384,8 @@ export class Gate {
     if (this.#audit === null) return replica;
     const read = permissions.filter(isRead);
     if (readsRecorded(this.#audit, read)) {
-      this.#audit.admit();
       const about = describePermissions(read);
-      this.#audit.record(actorOf(caller), { action: "read", about, outcome: "OK" });
+      this.#audit.recordRead(actorOf(caller), { action: "read", about, outcome: "OK" });
     }
     return replica;
   }
@@ -448,7 +445,7 @@ export class Gate {
       this.#authorizer.authorize(identity, permissions);
     } catch (error) {
       const action = [...new Set(permissions.map(({ verb }) => verb))].join("+");
-      reject(this.#audit, caller, { action, about: describePermissions(permissions), error });
+      reject(this.#audit, caller, { action, about: () => describePermissions(permissions), error });
     }
   }
 

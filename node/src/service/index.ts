@@ -12,7 +12,17 @@ export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { type ShardingStats, shardingStats } from "./admin/sharding.ts";
 export { ApiError, codeOf, toApiError } from "./api-error.ts";
-export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
+export {
+  type Actor,
+  type Audit,
+  type AuditEntry,
+  type AuditReservation,
+  type AuditStats,
+  charsOf,
+  type LazyAuditEntry,
+  type Peer,
+  recordExpiry,
+} from "./audit.ts";
 export type {
   Action,
   Authorizer,

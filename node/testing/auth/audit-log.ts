@@ -2,12 +2,41 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { auditExtras } from "@kvcluster/protocol";
 import { checkAuditFiles } from "../../../cli/src/commands/audit-files.ts";
-import { AuditFile, type AuditFileSetup } from "../../src/auth/audit/audit-file.ts";
-import { AuditLog, type AuditLogSetup, type AuditOutput } from "../../src/auth/audit/audit-log.ts";
-import type { AuditEntry } from "../../src/service/index.ts";
+import type { AuditFileSetup } from "../../src/auth/audit/audit-file.ts";
+import { AuditLog, type AuditLogSetup } from "../../src/auth/audit/audit-log.ts";
+import type { AuditOutput } from "../../src/auth/audit/chain-writer.ts";
+import { openAuditFiles } from "../../src/auth/audit/open-audit.ts";
+import type { Actor, AuditEntry } from "../../src/service/index.ts";
 
 export const actor = { identity: { issuer: "here", subject: "anna" }, address: "10.0.0.1" };
+
+export function clientOf(subject: string): Actor {
+  return { ...actor, identity: { issuer: "here", subject } };
+}
+
+export const rejected: AuditEntry = {
+  action: "read",
+  about: { keys: ["a"] },
+  outcome: "FORBIDDEN",
+};
+
+export type Entry = Readonly<Record<string, unknown>>;
+
+/** The lines of a log that are about requests. */
+export function entriesOf(text: string): readonly Entry[] {
+  return text
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line))
+    .filter(({ audit }) => audit === "request");
+}
+
+/** The number of requests that entries stand for. */
+export function requestsIn(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { suppressed = 0 }) => sum + 1 + Number(suppressed), 0);
+}
 
 export function putOf(key: string): AuditEntry {
   return {
@@ -26,6 +55,7 @@ export interface TestAudit extends Disposable {
   /** Opens a log, records puts of these keys, and closes it. */
   write(keys: readonly string[], file?: Partial<AuditFileSetup>): Promise<void>;
   text(): string;
+  /** Without those of the overflow logs. */
   files(): readonly string[];
   /** What `kv audit verify` finds wrong, without the path. */
   problems(): Promise<readonly string[]>;
@@ -38,16 +68,18 @@ export function makeAudit(): TestAudit {
   const make: TestAudit["make"] = (output, log) =>
     new AuditLog({
       output,
+      overflows: new Map(),
       node: "node-1",
       readRanges: [],
       whenFull: "drop",
       nowMs: Date.now,
-      log: { info: () => undefined, error: (_fields, message) => errors.push(message) },
+      log: { error: (_fields, message) => errors.push(message) },
       ...log,
     });
   const open: TestAudit["open"] = async (file, log) => {
     const setup = { path, fileBytesMax: 2 ** 20, filesMax: 10, freeBytesMin: () => 0, ...file };
-    return make(await AuditFile.open(setup), log);
+    const { output, overflows } = await openAuditFiles(setup, auditExtras);
+    return make(output, { overflows, ...log });
   };
   return {
     path,
@@ -60,7 +92,10 @@ export function makeAudit(): TestAudit {
       await log.close();
     },
     text: () => readFileSync(path, "utf8"),
-    files: () => readdirSync(directory).sort(),
+    files: () =>
+      readdirSync(directory)
+        .filter((name) => !name.includes(".more-"))
+        .sort(),
     problems: async () =>
       (await checkAuditFiles(path)).problems.map((problem) =>
         problem.replaceAll(`${directory}/`, ""),

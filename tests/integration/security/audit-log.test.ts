@@ -1,8 +1,9 @@
-/** Somebody changes the audit log of a real node, to hide what they did. */
+/** The audit log of a real node: what it records by itself, and attempts to edit it. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { entriesOf } from "../../../node/testing/auth/audit-log.ts";
 import { makeDirectory } from "../../../node/testing/auth/auth.ts";
 import { programOf } from "../../program.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -33,4 +34,16 @@ test("kv audit verify finds an edited and a truncated log", DEADLINE, async () =
   };
   for (const [name, text] of Object.entries(attacks)) assert.notEqual(verify(text), 0, name);
   assert.equal(verify(whole), 0);
+});
+
+test("the revision of a lease's expiry has an entry", DEADLINE, async () => {
+  const { node, send } = await startTarget({ audit: { file: "-" } });
+  assert.ok((await send("/v1/kv/short?ttl=1000", { method: "PUT", body: "v" })).ok);
+  await eventually("the expiry is recorded", () => /"expireLease".*"seal".*\n$/s.test(node.log()));
+  const [put, expiry] = entriesOf(node.log()).slice(-2);
+  const { subject, lease, revision, deleted } = expiry ?? {};
+  assert.deepEqual(
+    [subject, lease, revision, deleted],
+    [node.name, put?.["lease"], Number(put?.["revision"]) + 1, 1],
+  );
 });

@@ -4,9 +4,9 @@ import { basename, dirname } from "node:path";
 import { test } from "node:test";
 import { auditFullNames, auditStart } from "@kvcluster/protocol";
 import { checkAuditFiles, filesOf } from "../../../../cli/src/commands/audit-files.ts";
-import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
+import { actor, makeAudit, putOf, rejected } from "../../../testing/auth/audit-log.ts";
 import { AuditFile } from "./audit-file.ts";
-import { piecesOf } from "./open-audit.ts";
+import { noExtraBytes } from "./chain-writer.ts";
 
 const small = { fileBytesMax: 300, filesMax: 3 };
 
@@ -66,14 +66,14 @@ test("a file that was removed while it is written is replaced", async () => {
   const { path } = audit;
   const setup = { path, fileBytesMax: 2 ** 20, filesMax: 9, freeBytesMin: () => 0 };
   const file = await AuditFile.open(setup);
-  await file.write(Buffer.from("1\n"));
+  await file.write(Buffer.from("1\n"), noExtraBytes());
   await file.sync(auditStart);
   assert.equal(file.isFull, false);
   unlinkSync(path);
   await file.sync(auditStart);
   assert.equal(file.isFull, true);
   await file.beginAnother();
-  await file.write(Buffer.from("2\n"));
+  await file.write(Buffer.from("2\n"), noExtraBytes());
   await file.sync(auditStart);
   assert.deepEqual([file.isFull, audit.text()], [false, "2\n"]);
   await file.close();
@@ -83,10 +83,10 @@ test("the log leaves the last free space on a volume to the store", async () => 
   using audit = makeAudit();
   await audit.write(["a"], { freeBytesMin: () => Number.POSITIVE_INFINITY });
   assert.equal(audit.text(), "");
-  assert.deepEqual(audit.errors, [
-    "the audit log can't be written",
-    "the end of the audit log couldn't be written",
-  ]);
+  assert.deepEqual(
+    [...new Set(audit.errors)],
+    ["the audit log can't be written", "the end of the audit log couldn't be written"],
+  );
 });
 
 test("a log can be checked while it is written", async () => {
@@ -107,12 +107,21 @@ test("a log can be checked while it is written", async () => {
   assert.deepEqual([problems, unsealed], [[], 1]);
 });
 
-test("lines for standard output are written in pieces that a pipe never cuts", () => {
-  const lines = [10, 4000, 85, 1, 4095, 9000, 3].map((length) => `${"x".repeat(length)}\n`);
-  const pieces = [...piecesOf(Buffer.from(lines.join("")))].map((piece) => `${piece}`);
-  assert.equal(pieces.join(""), lines.join(""));
-  assert.deepEqual(
-    pieces.map(({ length }) => length),
-    [4012, 88, 4096, 9001, 4],
-  );
+test("an endless series of rejections and reads never rotates a change away", async () => {
+  using audit = makeAudit();
+  const file = { fileBytesMax: 8000, filesMax: 2 };
+  await audit.write(["first"], file);
+  for (let i = 0; i < 20; i += 1) {
+    const log = await audit.open(file);
+    for (let j = 0; j < 3; j += 1) log.reject(actor, rejected);
+    for (let j = 0; j < 3; j += 1) log.note(actor, { ...rejected, outcome: "CONDITION_FAILED" });
+    for (let j = 0; j < 6; j += 1) log.recordRead(actor, { ...rejected, outcome: "OK" });
+    await log.close();
+  }
+  assert.deepEqual(audit.files(), ["audit.log", "audit.log.head"]);
+  assert.match(audit.text(), /"first".*"FORBIDDEN"/s);
+  for (const path of [`${audit.path}.more-rejections`, `${audit.path}.more-reads`]) {
+    const { problems, entries, deleted } = await checkAuditFiles(path);
+    assert.deepEqual([problems, entries > 0, deleted > 0], [[], true, true]);
+  }
 });

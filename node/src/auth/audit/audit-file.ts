@@ -1,12 +1,15 @@
 /**
  * The audit log in a file. A full one is renamed, and the oldest are deleted. Beside it, `.head`
- * records the latest durable position, so that a truncated log is detected.
+ * records the latest durable position, so that a truncated log is detected, and how much of the
+ * current file is reads and rejections.
  */
 import { constants } from "node:fs";
 import { type FileHandle, open, readdir, rename, stat, statfs, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import {
+  type AuditExtra,
   type AuditPosition,
+  auditExtras,
   auditFullName,
   auditFullNames,
   auditFullNumber,
@@ -15,7 +18,7 @@ import {
   auditSealOf,
   auditStart,
 } from "@kvcluster/protocol";
-import type { AuditOutput } from "./audit-log.ts";
+import { type AuditOutput, type ExtraBytes, noExtraBytes } from "./chain-writer.ts";
 
 /** A file that the log can't be written to. */
 export class AuditFileError extends Error {
@@ -24,6 +27,7 @@ export class AuditFileError extends Error {
 
 export interface AuditFileSetup {
   readonly path: string;
+  /** Without reads and rejections. */
   readonly fileBytesMax: number;
   /** Including the current file. */
   readonly filesMax: number;
@@ -31,11 +35,16 @@ export interface AuditFileSetup {
   readonly freeBytesMin: (volumeBytes: number) => number;
 }
 
+/** What a file takes of reads, and again of rejections, in addition to `fileBytesMax`. */
+export function extraBytesMax({ fileBytesMax }: AuditFileSetup): number {
+  return Math.floor(fileBytesMax / 4);
+}
+
 const MODE = 0o600;
 const logFlags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
 const headFlags = constants.O_RDWR | constants.O_CREAT;
 /** Heads have a fixed length, so that one write replaces the previous head. */
-const HEAD_BYTES = 128;
+const HEAD_BYTES = 256;
 /** The end of a file is read in pieces of this size, until one has a seal. */
 const PIECE_BYTES = 2 ** 20;
 
@@ -130,9 +139,19 @@ async function readEndOfFull(path: string): Promise<AuditPosition | null> {
   }
 }
 
-async function readHead(head: FileHandle): Promise<AuditPosition | null> {
+interface Head {
+  readonly known: AuditPosition | null;
+  readonly extraBytes: ExtraBytes;
+}
+
+async function readHead(head: FileHandle): Promise<Head> {
   const { buffer, bytesRead } = await head.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
-  return auditPositionOf(buffer.toString("utf8", 0, bytesRead).trimEnd());
+  const line = buffer.toString("utf8", 0, bytesRead).trimEnd();
+  const extraBytes = noExtraBytes();
+  for (const extra of auditExtras) {
+    extraBytes[extra] = Number(new RegExp(`"${extra}":(\\d{1,15})`).exec(line)?.[1] ?? 0);
+  }
+  return { known: auditPositionOf(line), extraBytes };
 }
 
 interface Files {
@@ -147,18 +166,20 @@ export class AuditFile implements AuditOutput {
   readonly #head: FileHandle;
   #log: FileHandle;
   #bytes: number;
+  #extraBytes: ExtraBytes;
   /** Somebody has removed or renamed the file. */
   #isRemoved = false;
 
   private constructor(
     setup: AuditFileSetup,
     { log, head }: Files,
-    about: Pick<AuditOutput, "end" | "missing"> & { readonly bytes: number },
+    about: Pick<AuditOutput, "end" | "missing"> & Pick<Head, "extraBytes"> & { bytes: number },
   ) {
     this.#setup = setup;
     this.#log = log;
     this.#head = head;
     this.#bytes = about.bytes;
+    this.#extraBytes = about.bytes === 0 ? noExtraBytes() : about.extraBytes;
     this.end = about.end;
     this.missing = about.missing;
   }
@@ -178,12 +199,13 @@ export class AuditFile implements AuditOutput {
       const found = await readEnd(log, path);
       const sealed = found.sealed ?? (await readEndOfFull(path)) ?? auditStart;
       const head = await openOne(`${path}.head`, headFlags, MODE);
-      const known = await readHead(head);
+      const { known, extraBytes } = await readHead(head);
       const isWhole = known === null || known.lines < sealed.lines || known.hash === sealed.hash;
       const { size: bytes } = await log.stat();
       await syncDirectory(dirname(path));
       const end = { sealed, unsealed: found.unsealed };
-      return new AuditFile(setup, { log, head }, { end, missing: isWhole ? null : known, bytes });
+      const missing = isWhole ? null : known;
+      return new AuditFile(setup, { log, head }, { end, missing, bytes, extraBytes });
     } catch (cause) {
       for (const file of files) await file.close();
       if (cause instanceof AuditFileError) throw cause;
@@ -193,10 +215,15 @@ export class AuditFile implements AuditOutput {
   }
 
   get isFull(): boolean {
-    return this.#isRemoved || this.#bytes >= this.#setup.fileBytesMax;
+    const { reads, rejections } = this.#extraBytes;
+    return this.#isRemoved || this.#bytes - reads - rejections >= this.#setup.fileBytesMax;
   }
 
-  async write(batch: Uint8Array): Promise<void> {
+  roomFor(extra: AuditExtra): number {
+    return extraBytesMax(this.#setup) - this.#extraBytes[extra];
+  }
+
+  async write(batch: Uint8Array, extraBytes: ExtraBytes): Promise<void> {
     await this.#checkFreeSpace();
     try {
       await this.#log.appendFile(batch);
@@ -206,6 +233,7 @@ export class AuditFile implements AuditOutput {
       throw error;
     }
     this.#bytes += batch.length;
+    for (const extra of auditExtras) this.#extraBytes[extra] += extraBytes[extra];
   }
 
   async sync(position: AuditPosition): Promise<void> {
@@ -213,7 +241,7 @@ export class AuditFile implements AuditOutput {
     const [written, named] = [await this.#log.stat(), await unlessRemoved(stat(this.#setup.path))];
     // The log goes on in another file then, and `kv audit verify` shows the gap.
     this.#isRemoved = written.ino !== named?.ino;
-    const line = auditLine("seal", position)
+    const line = auditLine("seal", { ...this.#extraBytes, ...position })
       .trimEnd()
       .padEnd(HEAD_BYTES - 1);
     await this.#head.write(`${line}\n`, 0);
@@ -242,6 +270,7 @@ export class AuditFile implements AuditOutput {
     await this.#log.close();
     this.#log = next;
     this.#bytes = 0;
+    this.#extraBytes = noExtraBytes();
     this.#isRemoved = false;
   }
 

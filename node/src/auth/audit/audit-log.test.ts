@@ -2,18 +2,20 @@ import assert from "node:assert/strict";
 import { rmSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { auditStart } from "@kvcluster/protocol";
-import { actor, makeAudit, putOf } from "../../../testing/auth/audit-log.ts";
+import { checkAuditFiles } from "../../../../cli/src/commands/audit-files.ts";
+import {
+  actor,
+  clientOf,
+  entriesOf,
+  makeAudit,
+  putOf,
+  requestsIn,
+} from "../../../testing/auth/audit-log.ts";
 import { AuditFileError } from "./audit-file.ts";
-import type { AuditOutput } from "./audit-log.ts";
-import { REJECTED_CLIENTS_MAX, REJECTIONS_MAX, WAITING_CHARS_MAX } from "./audit-log.ts";
-
-function entriesOf(text: string): readonly Record<string, unknown>[] {
-  return text
-    .trimEnd()
-    .split("\n")
-    .map((line) => JSON.parse(line))
-    .filter(({ audit }) => audit === "request");
-}
+import { ROOM_CHECK_MS } from "./audit-log.ts";
+import { type AuditOutput, STALL_SECONDS } from "./chain-writer.ts";
+import { PART_CHARS_MAX } from "./entry-lines.ts";
+import { QUEUE_BYTES_MAX } from "./queue-shares.ts";
 
 test("an entry says who did what from where, and what came of it", async () => {
   using audit = makeAudit();
@@ -116,6 +118,7 @@ function makeDisk() {
     end: { sealed: auditStart, unsealed: new Uint8Array(0) },
     missing: null,
     isFull: false,
+    roomFor: () => Number.POSITIVE_INFINITY,
     beginAnother: async () => undefined,
     write: async (batch) => {
       if (disk.isFull) throw new Error("ENOSPC");
@@ -132,20 +135,21 @@ test("on a full disk, entries wait, and dropped ones leave a record", async (t) 
   using audit = makeAudit();
   const { disk, output } = makeDisk();
   const log = audit.make(output);
-  const long = putOf("k".repeat(WAITING_CHARS_MAX / 4));
+  const long = putOf("k".repeat(QUEUE_BYTES_MAX / 8));
   for (let i = 0; i < 10; i += 1) log.record(actor, long);
-  assert.deepEqual(log.stats(), { entries: 3, lost: 7, isFailing: false, sealed: null });
+  log.record(clientOf("quiet"), long);
+  assert.deepEqual(log.stats(), { entries: 4, lost: 7, isFailing: false, sealed: null });
   t.mock.timers.tick(50);
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(log.stats().isFailing, true);
   log.admit();
   disk.isFull = false;
   await log.close();
-  assert.equal(entriesOf(disk.text).length, 3);
-  assert.match(disk.text, /^\{"audit":"lost","time":"[^"]+","entries":7\}\n/m);
+  assert.equal(entriesOf(disk.text).length, 4);
+  assert.match(disk.text, /^\{"audit":"lost",.*"entries":7,"clients":.*"anna","entries":7\}\]\}$/m);
   const { isFailing, sealed } = log.stats();
   assert.equal(isFailing, false);
-  assert.match(disk.text, new RegExp(`"lines":5,"hash":"${sealed?.hash}"\\}\n$`));
+  assert.match(disk.text, new RegExp(`"lines":6,"hash":"${sealed?.hash}"\\}\n$`));
 });
 
 test("with `block`, nothing begins that couldn't be recorded", async (t) => {
@@ -162,41 +166,82 @@ test("with `block`, nothing begins that couldn't be recorded", async (t) => {
   t.mock.timers.tick(1000);
   await new Promise((resolve) => setImmediate(resolve));
   log.admit();
-  log.record(actor, putOf("k".repeat(WAITING_CHARS_MAX / 2)));
-  assert.throws(() => log.admit(), { code: "OVERLOADED" });
   await log.close();
-  assert.equal(entriesOf(disk.text).length, 2);
+  assert.equal(entriesOf(disk.text).length, 1);
 });
 
-test("who is rejected again and again can't fill the log, nor hide what others do", async () => {
-  using audit = makeAudit();
-  const clock = { nowMs: 5 };
-  const log = await audit.open({}, { nowMs: () => clock.nowMs });
-  const stranger = { identity: null, address: "10.0.0.9" };
-  const prober = { identity: { issuer: "here", subject: "prober" }, address: "10.0.0.8" };
-  const rejected = { action: "read", about: {}, outcome: "FORBIDDEN" };
-  for (let i = 0; i < 10 * REJECTIONS_MAX; i += 1) log.reject(stranger, rejected);
-  for (let i = 0; i < 10 * REJECTIONS_MAX; i += 1) log.reject(prober, rejected);
-  log.reject(actor, rejected);
-  log.record(actor, putOf("a"));
-  clock.nowMs += 1000;
-  log.reject(prober, rejected);
-  await log.close();
-  const entries = entriesOf(audit.text());
-  assert.equal(entries.length, 2 * REJECTIONS_MAX + 3);
-  const { subject, suppressed } = entries.at(-1) ?? {};
-  assert.deepEqual([subject, suppressed], ["prober", 9 * REJECTIONS_MAX]);
-});
+const large = putOf("k".repeat(QUEUE_BYTES_MAX / 16));
 
-test("clients whose rejections count by themselves are limited, too", async () => {
+test("with `block`, a client that floods is rejected before the others", async () => {
   using audit = makeAudit();
-  const log = await audit.open({}, { nowMs: () => 5 });
-  const rejected = { action: "read", about: {}, outcome: "FORBIDDEN" };
-  for (let i = 0; i < REJECTED_CLIENTS_MAX + 2 * REJECTIONS_MAX; i += 1) {
-    log.reject({ identity: { issuer: "here", subject: `${i}` }, address: "" }, rejected);
+  const { disk, output } = makeDisk();
+  disk.isFull = false;
+  const log = audit.make(output, { whenFull: "block" });
+  const reserve = async (subject: string) =>
+    await log.reserve(clientOf(subject), QUEUE_BYTES_MAX / 16, 0);
+  const held = await Promise.all(Array.from({ length: 7 }, () => reserve("flooder")));
+  await assert.rejects(reserve("flooder"), { code: "OVERLOADED", message: /this client's/ });
+  for (let i = 0; i < 7; i += 1) log.recordRead(clientOf("reader"), large);
+  assert.throws(() => log.recordRead(clientOf("reader"), large), { code: "OVERLOADED" });
+  for (let i = 0; i < 10_000; i += 1) log.reject(clientOf(`${i}`), large);
+  log.recordRead(clientOf("quiet"), large);
+  for (const reservation of [...held, await reserve("quiet")]) {
+    reservation.record(large);
+    reservation.release();
   }
   await log.close();
-  assert.equal(entriesOf(audit.text()).length, REJECTED_CLIENTS_MAX + REJECTIONS_MAX);
+  assert.equal(requestsIn(entriesOf(disk.text)), 7 + 7 + 10_000 + 2);
+});
+
+test("with `drop`, a change waits for room while the log can be written", async () => {
+  using audit = makeAudit();
+  const { disk, output } = makeDisk();
+  disk.isFull = false;
+  const log = audit.make(output);
+  const change = async (): Promise<void> => {
+    const reservation = await log.reserve(actor, QUEUE_BYTES_MAX / 16, 100 * ROOM_CHECK_MS);
+    reservation.record(large);
+    reservation.release();
+  };
+  await Promise.all(Array.from({ length: 20 }, change));
+  await log.close();
+  assert.deepEqual([entriesOf(disk.text).length, log.stats().lost], [20, 0]);
+});
+
+test("a change that is larger than the queue is recorded in parts", async () => {
+  using audit = makeAudit();
+  const log = await audit.open({ fileBytesMax: 2 ** 30 });
+  const keys = Array.from({ length: 4200 }, (_, i) => `${i}`.padEnd(4096, "k"));
+  const about = { puts: keys.slice(0, 100), deletes: keys.slice(100), revision: 7 };
+  log.record(actor, { action: "batch", about, outcome: "OK" });
+  log.record(clientOf("quiet"), putOf("a"));
+  await log.close();
+  const parts = entriesOf(audit.text()).filter(({ revision }) => revision === 7);
+  for (const field of ["puts", "deletes"] as const) {
+    assert.deepEqual(
+      parts.flatMap((part) => part[field]),
+      about[field],
+    );
+  }
+  assert.ok(parts.every(({ part, parts: all }, at) => part === at + 1 && all === parts.length));
+  assert.ok(parts.every((part) => JSON.stringify(part).length < PART_CHARS_MAX + 1000));
+  assert.equal((await checkAuditFiles(audit.path)).entries, 2);
+});
+
+test("a stalled output is failing, and delays the close only briefly", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+  using audit = makeAudit();
+  const log = audit.make({ ...makeDisk().output, write: () => new Promise(() => undefined) });
+  log.record(actor, putOf("a"));
+  t.mock.timers.tick(50);
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(log.stats().isFailing, false);
+  t.mock.timers.tick(STALL_SECONDS * 1000);
+  assert.equal(log.stats().isFailing, true);
+  const closing = log.close();
+  t.mock.timers.tick(STALL_SECONDS * 1000);
+  await closing;
+  assert.equal(audit.errors.at(-1), "the end of the audit log couldn't be written");
 });
 
 test("while more waits than one batch takes, batches follow each other at once", async (t) => {
@@ -205,7 +250,7 @@ test("while more waits than one batch takes, batches follow each other at once",
   const { disk, output } = makeDisk();
   disk.isFull = false;
   const log = audit.make(output);
-  for (let i = 0; i < 8; i += 1) log.record(actor, putOf("k".repeat(WAITING_CHARS_MAX / 10)));
+  for (let i = 0; i < 8; i += 1) log.record(clientOf(`${i}`), large);
   t.mock.timers.tick(50);
   for (let i = 0; i < 8; i += 1) {
     await new Promise((resolve) => setImmediate(resolve));

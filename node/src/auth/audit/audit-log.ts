@@ -1,290 +1,251 @@
 /**
- * The audit log of a node. Entries gather in memory for a moment and are written in batches, so
- * requests don't wait for them. Each batch ends with a seal, which has the hash of everything
- * before it: changing or removing a line breaks the chain (protocol/src/audit.ts).
+ * The audit log of a node. It decides where an entry goes, and keeps clients from crowding each
+ * other out. Changes, reads and rejections each have their own memory and their own disk space, so
+ * only changes can displace changes.
  */
-import { hash } from "node:crypto";
-import { type AuditPosition, auditLine } from "@kvcluster/protocol";
+import { type AuditExtra, auditLine } from "@kvcluster/protocol";
 import {
   type Actor,
   ApiError,
   type Audit,
   type AuditEntry,
+  type AuditReservation,
   type AuditStats,
   type KeyRange,
-  LineLimit,
+  type LazyAuditEntry,
 } from "../../service/index.ts";
+import { type AuditOutput, ChainWriter, type ChainWriterSetup } from "./chain-writer.ts";
+import { type ClientName, clientNameOf, completeLines } from "./entry-lines.ts";
+import { LimitedEntries } from "./limited-entries.ts";
+import { QueueShares } from "./queue-shares.ts";
 
-/** Where the lines go. */
-export interface AuditOutput {
-  /**
-   * Where the log goes on. `unsealed` are lines behind it: a node was killed while it wrote them.
-   */
-  readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
-  /** What should be there and is gone; null: nothing. */
-  readonly missing: AuditPosition | null;
-  /** The next batch belongs into another file. */
-  readonly isFull: boolean;
-  beginAnother(): Promise<void>;
-  /** Writes all of it or nothing. */
-  write(batch: Uint8Array): Promise<void>;
-  /** Makes everything up to `position` durable. */
-  sync(position: AuditPosition): Promise<void>;
-  close(): Promise<void>;
-}
-
-export interface AuditLogSetup {
-  readonly output: AuditOutput;
-  readonly node: string;
+export interface AuditLogSetup extends Pick<ChainWriterSetup, "output" | "node" | "log"> {
+  /** Where reads and rejections go while the current file of `output` has no room for them. */
+  readonly overflows: ReadonlyMap<AuditExtra, AuditOutput>;
   readonly readRanges: readonly KeyRange[];
   readonly whenFull: "block" | "drop";
   /** Milliseconds since 1970. */
   readonly nowMs: () => number;
-  readonly log: {
-    info(fields: object, message: string): void;
-    error(fields: object, message: string): void;
-  };
 }
 
-/** How long entries are collected into a batch. */
-const BATCH_MS = 50;
-/** A power cut loses at most the entries of this period. */
-const SYNC_MS = 1000;
-/** Delay before a failed write is retried. */
-const RETRY_MS = 1000;
-/** Characters of entries that wait. An entry can have the names of all keys of a large batch. */
-export const WAITING_CHARS_MAX: number = 16 * 2 ** 20;
-/** Above this, new audited requests are rejected. Requests in flight need the rest. */
-const BLOCKED_CHARS = WAITING_CHARS_MAX / 2;
-/** What is hashed and written at a time. */
-const BATCH_CHARS = 2 ** 20;
-/**
- * Rejections of one client in a second, and of all unauthenticated clients together. They cost a
- * client nothing, so it could send more than a disk takes, and crowd out the entries of others.
- */
-export const REJECTIONS_MAX = 100;
-/** Number of clients with their own limit. Further ones share the unauthenticated limit. */
-export const REJECTED_CLIENTS_MAX = 1000;
+/** The size of a line without its client and its keys, roughly. */
+const LINE_BYTES = 200;
+/** While this much of rejections waits to be written, further ones are only counted. */
+const LIMITED_BYTES_MAX = 2 ** 20;
+/** How often a change that waits for room in the queue checks for it. */
+export const ROOM_CHECK_MS = 50;
+/** How long a change waits for room in the queue. */
+export const ROOM_WAIT_MS_MAX = 2000;
+/** The number of clients that a `lost` line names. */
+const LOST_CLIENTS_MAX = 16;
 
-const nothing = new Uint8Array(0);
-const LINE_BREAK = 0x0a;
+/** The entries that must be complete: changes, or reads. */
+interface Queue {
+  readonly extra: AuditExtra | null;
+  readonly shares: QueueShares;
+  /** Entries that were dropped, and that no line reports yet. */
+  lost: number;
+  readonly lostByClient: Map<ClientName, number>;
+}
 
-function countLines(bytes: Uint8Array): number {
-  return bytes.reduce((count, byte) => (byte === LINE_BREAK ? count + 1 : count), 0);
+function createQueue(extra: AuditExtra | null): Queue {
+  return { extra, shares: new QueueShares(), lost: 0, lostByClient: new Map() };
+}
+
+function sizeOf(lines: readonly string[]): number {
+  return lines.reduce((sum, line) => sum + Buffer.byteLength(line), 0);
+}
+
+function blocked(problem: string): ApiError {
+  const remedy = "free up disk space, or set audit.whenFull to drop";
+  return new ApiError("OVERLOADED", `the audit log is blocked: ${problem}; ${remedy}`);
+}
+
+function shareUsedUp(): ApiError {
+  const why = "this client's requests arrive faster than the audit log can record them";
+  return new ApiError("OVERLOADED", `${why}; send fewer at a time`);
 }
 
 export class AuditLog implements Audit {
   readonly readRanges: readonly KeyRange[];
   readonly #setup: AuditLogSetup;
-  readonly #anonymous = new LineLimit(REJECTIONS_MAX);
-  readonly #rejected = new Map<string, LineLimit>();
-  readonly #waiting: string[] = [];
-  #waitingChars = 0;
-  /** Not written, and not yet in the log as such. */
-  #lost = 0;
-  #lostSinceStart = 0;
+  readonly #blocks: boolean;
+  readonly #main: ChainWriter;
+  readonly #overflows = new Map<AuditExtra, ChainWriter>();
+  readonly #changes = createQueue(null);
+  readonly #reads = createQueue("reads");
+  readonly #rejections: LimitedEntries;
+  readonly #notes: LimitedEntries;
+  #limitedBytes = 0;
   #entries = 0;
-  #sealed: AuditPosition;
-  /** When this process wrote its last seal; null: never. */
-  #sealedAt: string | null = null;
-  #syncedAt = 0;
-  #synced: AuditPosition;
-  #problem: string | null = null;
-  #running: Promise<void> | null = null;
-  #isClosing = false;
-  /** The file that is written has the line of this start. */
-  #isStarted = false;
-  #wake: () => void = () => undefined;
+  #lost = 0;
+  #roomCheck: Promise<void> | null = null;
   #time = "";
   #timeMs = 0;
 
   constructor(setup: AuditLogSetup) {
     this.#setup = setup;
     this.readRanges = setup.readRanges;
-    const { end, missing } = setup.output;
-    this.#sealed = end.sealed;
-    this.#synced = end.sealed;
-    if (missing !== null) {
-      setup.log.error({ missing, found: end.sealed }, "the end of the audit log is missing");
-      this.#addFirst(auditLine("cut", { time: this.#now(), ...missing }));
+    this.#blocks = setup.whenFull === "block";
+    const shared = { ...setup, now: () => this.#now(), onWritten: () => this.#reportLosses() };
+    this.#main = new ChainWriter(shared);
+    for (const [extra, output] of setup.overflows) {
+      this.#overflows.set(extra, new ChainWriter({ ...shared, output }));
     }
-    this.#running = this.#run();
+    const ports = {
+      nowMs: setup.nowMs,
+      hasRoom: () => this.#limitedBytes < LIMITED_BYTES_MAX,
+      write: (line: string) => this.#addLimited(line),
+    };
+    this.#rejections = new LimitedEntries(ports);
+    this.#notes = new LimitedEntries(ports);
   }
 
   stats(): AuditStats {
-    return {
-      entries: this.#entries,
-      lost: this.#lostSinceStart,
-      isFailing: this.#problem !== null,
-      sealed: this.#sealedAt === null ? null : { at: this.#sealedAt, ...this.#sealed },
-    };
+    const writers = [this.#main, ...this.#overflows.values()];
+    const isFailing = writers.some(({ problem }) => problem !== null);
+    return { entries: this.#entries, lost: this.#lost, isFailing, sealed: this.#main.sealed };
   }
 
   admit(): void {
-    if (this.#setup.whenFull === "drop") return;
-    if (this.#problem === null && this.#waitingChars < BLOCKED_CHARS) return;
-    const why = this.#problem ?? "entries arrive faster than they can be written";
-    const remedy = "free up disk space, or set audit.whenFull to drop";
-    throw new ApiError("OVERLOADED", `the audit log is blocked: ${why}; ${remedy}`);
+    if (this.#blocks && this.#main.problem !== null) throw blocked(this.#main.problem);
+  }
+
+  reserve(
+    actor: Actor,
+    chars: number,
+    waitMs: number,
+  ): AuditReservation | Promise<AuditReservation> {
+    const { issuer = "", subject = "" } = actor.identity ?? {};
+    const bytes = LINE_BYTES + issuer.length + subject.length + chars;
+    return this.#tryReserve(actor, bytes) ?? this.#reserveLater(actor, bytes, waitMs);
   }
 
   record(actor: Actor, entry: AuditEntry): void {
-    this.#record(actor, entry, 0);
+    // With `block`, `admit` and `reserve` limit what can lead to such an entry.
+    this.#addComplete(this.#changes, actor, { entry, mustFit: !this.#blocks });
   }
 
-  reject(actor: Actor, entry: AuditEntry): void {
-    const suppressed = this.#rejectionsOf(actor).admit(this.#setup.nowMs());
-    if (suppressed !== null) this.#record(actor, entry, suppressed);
+  recordRead(actor: Actor, entry: AuditEntry): void {
+    this.admit();
+    const problem = this.#overflows.get("reads")?.problem ?? null;
+    if (this.#blocks && problem !== null) throw blocked(problem);
+    this.#addComplete(this.#reads, actor, { entry, mustFit: true });
   }
 
-  #rejectionsOf({ identity }: Actor): LineLimit {
-    if (identity === null) return this.#anonymous;
-    const name = JSON.stringify([identity.issuer, identity.subject]);
-    const known = this.#rejected.get(name);
-    if (known !== undefined) return known;
-    if (this.#rejected.size >= REJECTED_CLIENTS_MAX) return this.#anonymous;
-    const limit = new LineLimit(REJECTIONS_MAX);
-    this.#rejected.set(name, limit);
-    return limit;
+  reject(actor: Actor, entry: LazyAuditEntry): void {
+    this.#rejections.add(actor, entry);
   }
 
-  #record(
-    { identity, address }: Actor,
-    { action, about, outcome }: AuditEntry,
-    suppressed: number,
-  ): void {
-    const line = auditLine("request", {
-      time: this.#now(),
-      issuer: identity?.issuer,
-      subject: identity?.subject,
-      address,
-      action,
-      ...about,
-      outcome,
-      ...(suppressed === 0 ? {} : { suppressed }),
-    });
-    if (this.#waitingChars + line.length > WAITING_CHARS_MAX && this.#waiting.length > 0) {
-      this.#lost += 1;
-      this.#lostSinceStart += 1;
-    } else {
-      this.#entries += 1;
-      this.#add(line);
-    }
+  note(actor: Actor, entry: LazyAuditEntry): void {
+    this.#notes.add(actor, entry);
   }
 
-  /** Writes what waits, if it can be written. */
+  /** Writes the counts and what waits, if they can be written. */
   async close(): Promise<void> {
-    this.#isClosing = true;
-    this.#wake();
-    await this.#running;
-    const lost = this.#lost + this.#waiting.length;
-    if (lost > 0) this.#setup.log.error({ lost }, "the end of the audit log couldn't be written");
-    await this.#setup.output.close();
+    this.#rejections.flush();
+    this.#notes.flush();
+    this.#reportLosses();
+    await Promise.all([this.#main, ...this.#overflows.values()].map((writer) => writer.close()));
   }
 
-  #add(line: string): void {
-    this.#waiting.push(line);
-    this.#waitingChars += line.length;
-    this.#running ??= this.#run();
-  }
-
-  #addFirst(line: string): void {
-    this.#waiting.unshift(line);
-    this.#waitingChars += line.length;
-  }
-
-  async #run(): Promise<void> {
-    do {
-      await this.#pause(this.#pauseMs());
-      try {
-        if (this.#waiting.length > 0 || !this.#isStarted) await this.#writeBatch();
-        await this.#syncWhenDue();
-        this.#problem = null;
-      } catch (error) {
-        this.#fail(error);
-        if (this.#isClosing) break;
-      }
-    } while (this.#waiting.length > 0 || this.#synced !== this.#sealed);
-    this.#running = null;
-  }
-
-  async #writeBatch(): Promise<void> {
-    const { output } = this.#setup;
-    if (output.isFull) {
-      this.#isStarted = false;
-      await output.beginAnother();
+  /** null: the change has to wait. */
+  #tryReserve(actor: Actor, bytes: number): AuditReservation | null {
+    this.admit();
+    const { shares } = this.#changes;
+    const client = clientNameOf(actor);
+    if (!shares.fits(client, bytes)) {
+      return this.#main.problem === null ? null : this.#withoutRoom(actor);
     }
-    if (!this.#isStarted) this.#addFirst(this.#startLine());
-    this.#isStarted = true;
-    let count = 0;
-    for (let chars = 0; count < this.#waiting.length && chars < BATCH_CHARS; count += 1) {
-      chars += this.#waiting[count]?.length ?? 0;
-    }
-    const lines = this.#waiting.slice(0, count);
-    const text = lines.join("");
-    const { batch, sealed } = this.#seal(text, count);
-    await output.write(batch);
-    this.#sealed = sealed;
-    this.#sealedAt = this.#now();
-    this.#waiting.splice(0, count);
-    this.#waitingChars -= text.length;
-    if (this.#lost === 0) return;
-    // The lost entries came after the queued ones.
-    this.#add(auditLine("lost", { time: this.#now(), entries: this.#lost }));
-    this.#lost = 0;
-  }
-
-  #seal(text: string, count: number): { readonly batch: Buffer; readonly sealed: AuditPosition } {
-    const { lines, hash: previous } = this.#sealed;
-    // Only the first batch can have some before it.
-    const { sealed: first, unsealed } = this.#setup.output.end;
-    const before = first === this.#sealed ? unsealed : nothing;
-    const added = Buffer.from(text);
-    const sealed = {
-      lines: lines + countLines(before) + count,
-      hash: hash("sha256", Buffer.concat([Buffer.from(previous), before, added])),
+    return {
+      record: (entry) => this.#addComplete(this.#changes, actor, { entry, mustFit: false }),
+      release: shares.take(client, bytes),
     };
-    return { batch: Buffer.concat([added, Buffer.from(auditLine("seal", sealed))]), sealed };
   }
 
-  async #syncWhenDue(): Promise<void> {
-    const nowMs = performance.now();
-    if (nowMs - this.#syncedAt < SYNC_MS && !this.#isClosing) return;
-    const sealed = this.#sealed;
-    await this.#setup.output.sync(sealed);
-    this.#syncedAt = nowMs;
-    this.#synced = sealed;
-  }
-
-  #fail(error: unknown): void {
-    const problem = error instanceof Error ? error.message : String(error);
-    if (problem !== this.#problem) {
-      this.#setup.log.error({ err: error }, "the audit log can't be written");
+  async #reserveLater(actor: Actor, bytes: number, waitMs: number): Promise<AuditReservation> {
+    const endsAtMs = performance.now() + Math.min(waitMs, ROOM_WAIT_MS_MAX);
+    while (performance.now() + ROOM_CHECK_MS <= endsAtMs) {
+      this.#roomCheck ??= new Promise((resolve) => {
+        setTimeout(() => {
+          this.#roomCheck = null;
+          resolve();
+        }, ROOM_CHECK_MS);
+      });
+      await this.#roomCheck;
+      const reservation = this.#tryReserve(actor, bytes);
+      if (reservation !== null) return reservation;
     }
-    this.#problem = problem;
+    if (this.#blocks) throw shareUsedUp();
+    return this.#withoutRoom(actor);
   }
 
-  /** Full batches follow each other at once, or entries would be lost while the disk is idle. */
-  #pauseMs(): number {
-    if (this.#problem !== null) return RETRY_MS;
-    return this.#waitingChars < BATCH_CHARS ? BATCH_MS : 0;
+  #withoutRoom(actor: Actor): AuditReservation {
+    return { record: (entry) => this.record(actor, entry), release: () => undefined };
   }
 
-  /** Shorter when the log is closed meanwhile. */
-  async #pause(milliseconds: number): Promise<void> {
-    if (this.#isClosing) return;
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, milliseconds);
-      this.#wake = () => {
-        clearTimeout(timer);
-        resolve();
-      };
-    });
+  /** @throws ApiError OVERLOADED with `block`, if the entry must fit and doesn't */
+  #addComplete(
+    queue: Queue,
+    actor: Actor,
+    { entry, mustFit }: { readonly entry: AuditEntry; readonly mustFit: boolean },
+  ): void {
+    const client = clientNameOf(actor);
+    const lines = completeLines(this.#now(), actor, entry);
+    const bytes = sizeOf(lines);
+    if (!mustFit || queue.shares.fits(client, bytes)) {
+      this.#entries += 1;
+      this.#add(lines, queue.extra, { bytes, release: queue.shares.take(client, bytes) });
+      return;
+    }
+    if (this.#blocks) throw shareUsedUp();
+    this.#lost += 1;
+    queue.lost += 1;
+    const { lostByClient } = queue;
+    if (!lostByClient.has(client) && lostByClient.size >= LOST_CLIENTS_MAX) return;
+    lostByClient.set(client, (lostByClient.get(client) ?? 0) + 1);
   }
 
-  #startLine(): string {
-    const { node } = this.#setup;
-    return auditLine("start", { time: this.#now(), node, ...this.#sealed });
+  #addLimited(line: string): void {
+    const bytes = Buffer.byteLength(line);
+    this.#entries += 1;
+    this.#limitedBytes += bytes;
+    const release = (): void => {
+      this.#limitedBytes -= bytes;
+    };
+    this.#add([line], "rejections", { bytes, release });
+  }
+
+  /** The line follows the queued entries, as the lost ones did. */
+  #reportLosses(): void {
+    for (const queue of [this.#changes, this.#reads]) {
+      if (queue.lost === 0) continue;
+      const clients = Array.from(queue.lostByClient, ([client, entries]) => ({
+        ...JSON.parse(client),
+        entries,
+      }));
+      const line = auditLine("lost", { time: this.#now(), entries: queue.lost, clients });
+      queue.lost = 0;
+      queue.lostByClient.clear();
+      this.#add([line], queue.extra, { bytes: Buffer.byteLength(line), release: null });
+    }
+  }
+
+  #add(
+    lines: readonly string[],
+    extra: AuditExtra | null,
+    { bytes, release }: { readonly bytes: number; readonly release: (() => void) | null },
+  ): void {
+    const overflows = extra !== null && !this.#main.hasRoom(extra, bytes);
+    const overflow = overflows ? this.#overflows.get(extra) : undefined;
+    for (const [at, text] of lines.entries()) {
+      (overflow ?? this.#main).add({
+        text,
+        bytes: lines.length === 1 ? bytes : Buffer.byteLength(text),
+        extra: overflow === undefined ? extra : null,
+        release: at === lines.length - 1 ? release : null,
+      });
+    }
   }
 
   /** Formatted once a millisecond. */

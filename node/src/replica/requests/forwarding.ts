@@ -273,6 +273,7 @@ export class Forwarding implements PendingRequests {
     reason: ForwardRejection,
     detail: string,
   ): void {
+    this.#table.dismiss(sequence, term);
     if (!this.#table.isRoutedIn(sequence, term)) return;
     if (!mayRouteAgain(reason)) {
       this.#table.fail(sequence, "OVERLOADED", `the leader rejected the proposal: ${detail}`);

@@ -10,6 +10,7 @@ import {
   toRevision,
 } from "../../kv/index.ts";
 import { toTerm } from "../../raft/index.ts";
+import { lateOutcomeOf } from "../api.ts";
 import { ProposalTable } from "./proposals.ts";
 
 const term = toTerm(1);
@@ -108,4 +109,20 @@ test("sequences go on where 32 bits end, and each finds its proposal", async () 
   assert.deepEqual(await Promise.all(promises.map(endOf)), ["pending", result]);
   table.settle([{ sequence: last ?? -1, result }]);
   assert.equal(table.pending, 0);
+});
+
+test("the outcomes of the latest proposals that timed out are still reported", async () => {
+  const table = new ProposalTable(limits, 0);
+  const lates = [];
+  for (let i = 0; i <= limits.proposalsMax; i += 1) {
+    lates.push(table.add(10, encode).catch(lateOutcomeOf));
+    table.takeParked(term, 0);
+    table.expire(10);
+  }
+  table.settle([0, 1].map((sequence) => ({ sequence, result })));
+  table.dismiss(2, term);
+  // The snapshot may contain the last one, so a later term proves nothing.
+  table.doubt();
+  table.revive(toTerm(2));
+  assert.deepEqual(await Promise.all(lates.map(endOf)), ["pending", result, null, "pending"]);
 });

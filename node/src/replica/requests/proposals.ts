@@ -6,8 +6,9 @@
  */
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";
-import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
+import { ReplicaError, type ReplicaErrorCode, unknownOutcome } from "../api.ts";
 import type { ProposalResult } from "../ports.ts";
+import { LateOutcomes } from "./late-outcomes.ts";
 import { NumberedQueue } from "./numbered-queue.ts";
 
 export interface PendingProposal {
@@ -35,6 +36,7 @@ export interface ProposalLimits {
 export class ProposalTable {
   readonly #limits: ProposalLimits;
   readonly #pending: NumberedQueue<PendingProposal>;
+  readonly #late: LateOutcomes<Term>;
   #parked: PendingProposal[] = [];
   #bytes = 0;
   #settled = 0;
@@ -43,6 +45,7 @@ export class ProposalTable {
   constructor(limits: ProposalLimits, firstSequence: number = FIRST_SEQUENCE) {
     this.#limits = limits;
     this.#pending = new NumberedQueue(firstSequence);
+    this.#late = new LateOutcomes(limits.proposalsMax);
   }
 
   get pending(): number {
@@ -105,6 +108,11 @@ export class ProposalTable {
     this.#parked.push(proposal);
   }
 
+  /** The leader of `term` did not append a proposal whose deadline has passed since. */
+  dismiss(sequence: number, term: Term): void {
+    this.#late.dismiss(sequence, term);
+  }
+
   /** True while it waits for the leader of `term`. */
   isRoutedIn(sequence: number, term: Term): boolean {
     return this.#pending.get(sequence)?.routedTerm === term;
@@ -118,6 +126,7 @@ export class ProposalTable {
     for (const { sequence, routedTerm } of this.#pending.values()) {
       if (routedTerm !== null && routedTerm < term) this.park(sequence);
     }
+    this.#late.dismissAll((routedTerm) => routedTerm < term);
   }
 
   /** The state was replaced by a snapshot, which may hold any of what was routed. */
@@ -126,13 +135,17 @@ export class ProposalTable {
     for (const { sequence, routedTerm } of this.#pending.values()) {
       if (routedTerm !== null) this.fail(sequence, "OUTCOME_UNKNOWN", detail);
     }
+    this.#late.doubt();
   }
 
-  /** Results of applied entries. Sequences that were given up are skipped. */
+  /** Results of applied entries. Those that were given up become late outcomes. */
   settle(settled: readonly ProposalResult[]): void {
     for (const { sequence, result } of settled) {
       const proposal = this.#remove(sequence);
-      if (proposal === undefined) continue;
+      if (proposal === undefined) {
+        this.#late.settle(sequence, result);
+        continue;
+      }
       this.#settled += 1;
       proposal.resolve(result);
     }
@@ -143,7 +156,11 @@ export class ProposalTable {
     const proposal = this.#remove(sequence);
     if (proposal === undefined) return;
     this.#failed += 1;
-    proposal.reject(new ReplicaError(code, detail));
+    proposal.reject(
+      code === "OUTCOME_UNKNOWN"
+        ? unknownOutcome(detail, this.#late.add(sequence, proposal.routedTerm))
+        : new ReplicaError(code, detail),
+    );
   }
 
   /** Ends those whose deadline has passed. @param hasLeader a leader is known and reachable */

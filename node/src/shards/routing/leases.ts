@@ -20,7 +20,7 @@ import {
   toBound,
   toRevision,
 } from "../../kv/index.ts";
-import { type LeaseRow, ReplicaError } from "../../replica/index.ts";
+import { type LeaseRow, ReplicaError, unknownOutcome } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { BACKGROUND_MS, type Deadline, READ_MS, tolerate } from "../tasks.ts";
 import type { Reads } from "./reads.ts";
@@ -132,7 +132,7 @@ export class ShardedLeases {
     } catch (error) {
       if (!(error instanceof ReplicaError)) throw error;
       const why = `the lease has ended, but some keys will be deleted later: ${error.message}`;
-      throw new ReplicaError("OUTCOME_UNKNOWN", why);
+      throw unknownOutcome(why, Promise.resolve(result));
     }
     const revisions = deletions.filter(({ count }) => count > 0).map(({ revision }) => revision);
     const count = deletions.reduce((sum, one) => sum + one.count, 0);

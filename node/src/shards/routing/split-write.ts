@@ -119,6 +119,8 @@ export class SplitWrite {
       const done = `the request was partly applied (changed keys: at least ${changes})`;
       throw new ReplicaError("OUTCOME_UNKNOWN", `${done}; another part failed with ${why}`);
     }
+    // The late outcome of one part isn't that of the request.
+    if (error instanceof ReplicaError) error.late = null;
     if (error !== undefined || this.#failed === null) throw error;
     return this.#failed;
   }

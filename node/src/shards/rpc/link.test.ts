@@ -1,10 +1,14 @@
-/** How links reconnect. */
+/** How links reconnect, and how they learn late outcomes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { ShardsSetup } from "../ports.ts";
+import { type CommandResult, toRevision } from "../../kv/index.ts";
+import { unknownOutcome } from "../../replica/index.ts";
+import type { ChannelAcceptor, ChannelHandlers, ShardsSetup } from "../ports.ts";
 import { TICK_MS } from "../tasks.ts";
-import { Link } from "./link.ts";
+import type { Handlers } from "./calls.ts";
+import { CallError, Link } from "./link.ts";
+import { ShardServer } from "./server.ts";
 
 /** The time between a failed attempt and the next one. */
 async function pauseAfter(attemptMs: number, random: number): Promise<number> {
@@ -34,4 +38,57 @@ test("handshakes that time out together don't begin together again", async () =>
 
 test("a member that rejects connections is dialed again promptly", async () => {
   assert.equal(await pauseAfter(0, 1), 250);
+});
+
+/** A link to a server that executes proposals with `propose`. */
+function connectTo(propose: Handlers["propose"], clock: { readonly nowMs: number }): Link {
+  const ends: ChannelHandlers[] = [];
+  const channelTo = (end: number) => ({
+    send: (frame: Uint8Array) => queueMicrotask(() => ends[end]?.onFrame(frame)),
+    backlogBytes: () => 0,
+    close: () => undefined,
+  });
+  const connect = async (_: unknown, accept: ChannelAcceptor): Promise<null> => {
+    ends.push(accept(channelTo(1)), server.accept(channelTo(0)));
+    return null;
+  };
+  const position = () => ({
+    index: 1,
+    revision: 1,
+    compactRevision: 0,
+    stateIndex: 0,
+    state: null,
+  });
+  const setup = {
+    runtime: { monotonicMs: () => clock.nowMs, random: () => 0, defer: queueMicrotask },
+    network: { connect },
+    driver: () => ({ reader: { position } }),
+  } as unknown as ShardsSetup;
+  const server = new ShardServer(setup, { propose } as Handlers);
+  const listener = { onPosition: () => undefined, onStatus: () => undefined };
+  return new Link({ name: "a", peerAddress: "a:1", clusterId: "" }, setup, listener);
+}
+
+test("a router learns the outcome of a proposal after either side has timed out", async () => {
+  const result: CommandResult = { type: "put", revision: toRevision(7), created: true };
+  const clock = { nowMs: 0 };
+  const slow = async (): Promise<CommandResult> => {
+    clock.nowMs += 1000;
+    link.tick();
+    return result;
+  };
+  const responses = [
+    () => Promise.reject(unknownOutcome("late", Promise.resolve(result))),
+    () => Promise.reject(unknownOutcome("lost", Promise.resolve(null))),
+    slow,
+  ];
+  const link = connectTo(() => responses.shift()?.() ?? assert.fail(), clock);
+  const request = { command: { type: "compact", revision: toRevision(1) }, writer: null } as const;
+  for (const expected of [result, null, result]) {
+    const error = await link
+      .call("propose", request, { deadlineMs: 10, minIndex: 0 })
+      .catch((e) => e);
+    assert.ok(error instanceof CallError && error.late !== null);
+    assert.deepEqual(await error.late, expected);
+  }
 });

@@ -1,6 +1,6 @@
 /** A router's connection to one member of a shard. It reconnects, but never repeats a call. */
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
-import type { ShardPosition } from "../../replica/index.ts";
+import { type LateOutcome, LateOutcomes, type ShardPosition } from "../../replica/index.ts";
 import type { Channel, ChannelHandlers, ShardAddress, ShardsSetup } from "../ports.ts";
 import { TICK_MS } from "../tasks.ts";
 import {
@@ -29,11 +29,22 @@ const BACKOFF_FACTOR = 4;
 const BACKOFF_MS_MAX = 5000;
 /** The member gets this long to report a missed deadline itself, which says more. */
 const DEADLINE_GRACE_MS = 250;
+/** Proposals that ended with OUTCOME_UNKNOWN, and for which a response is still accepted. */
+const LATE_OUTCOMES_MAX = 16_384;
+/** After these errors, a proposal will never be applied. */
+const NOT_APPLIED: ReadonlySet<string> = new Set([
+  RETRY,
+  "NO_LEADER",
+  "OVERLOADED",
+  "DEADLINE_EXCEEDED",
+]);
 
 /** The error of a call that was sent to another node. */
 export class CallError extends Error {
   override readonly name = "CallError";
   readonly code: string;
+  /** As in `ReplicaError`. */
+  late: LateOutcome | null = null;
 
   constructor({ code, message }: Failure) {
     super(message);
@@ -46,6 +57,13 @@ interface Pending {
   readonly endsAtMs: number;
   resolve(response: ResponseOf<Method>): void;
   reject(error: CallError): void;
+}
+
+function isProposalResult(
+  method: Method,
+  _response: ResponseOf<Method>,
+): _response is ResponseOf<"propose"> {
+  return method === "propose";
 }
 
 export interface LinkListener {
@@ -66,6 +84,7 @@ export class Link {
   readonly #setup: ShardsSetup;
   readonly #listener: LinkListener;
   readonly #pending = new Map<number, Pending>();
+  readonly #late = new LateOutcomes(LATE_OUTCOMES_MAX);
   #channel: Channel | null = null;
   #state: ShardPosition["state"] = null;
   #frame: ByteWriter | null = null;
@@ -163,6 +182,7 @@ export class Link {
         this.#silentMs = RECONNECT_MS;
         this.report = null;
         this.#abandon(`the connection broke: ${reason}`, () => true);
+        this.#late.clear();
         this.#listener.onStatus();
       },
     };
@@ -176,11 +196,13 @@ export class Link {
   /** No caller gets a response without its trailer. */
   #receive(frame: Uint8Array): void {
     const reader = new ByteReader(frame);
-    const responses: [number, ResponseOf<Method> | CallError][] = [];
+    const responses: [number, Method, ResponseOf<Method> | CallError][] = [];
     for (let id = reader.u64(); id !== 0; id = reader.u64()) {
-      const [, format] = FORMATS[methodFormat.read(reader)];
+      const method = methodFormat.read(reader);
+      const [, format] = FORMATS[method];
       responses.push([
         id,
+        method,
         reader.u8() === 1 ? format.read(reader) : new CallError(failureFormat.read(reader)),
       ]);
     }
@@ -193,12 +215,26 @@ export class Link {
     this.report = report ?? this.report;
     this.#listener.onPosition({ ...position, state: this.#state });
     if (report !== null) this.#listener.onStatus();
-    for (const [id, response] of responses) {
+    for (const [id, method, response] of responses) {
       const pending = this.#pending.get(id);
       this.#pending.delete(id);
-      if (response instanceof CallError) pending?.reject(response);
-      else pending?.resolve(response);
+      if (pending === undefined) this.#settleLate(id, method, response);
+      else if (response instanceof CallError) this.#fail(id, pending, response);
+      else pending.resolve(response);
     }
+  }
+
+  #fail(id: number, { method, reject }: Pending, error: CallError): void {
+    const isUnknown = method === "propose" && error.code === "OUTCOME_UNKNOWN";
+    if (isUnknown) error.late = this.#late.add(id, null);
+    reject(error);
+  }
+
+  /** A member responds to a proposal again when it learns an outcome that was unknown. */
+  #settleLate(id: number, method: Method, response: ResponseOf<Method> | CallError): void {
+    if (response instanceof CallError) {
+      if (NOT_APPLIED.has(response.code)) this.#late.settle(id, null);
+    } else if (isProposalResult(method, response)) this.#late.settle(id, response);
   }
 
   #abandon(message: string, isAbandoned: (pending: Pending) => boolean): void {
@@ -206,7 +242,7 @@ export class Link {
       if (!isAbandoned(pending)) continue;
       this.#pending.delete(id);
       const code = isChange(pending.method) ? "OUTCOME_UNKNOWN" : RETRY;
-      pending.reject(new CallError({ code, message }));
+      this.#fail(id, pending, new CallError({ code, message }));
     }
   }
 }

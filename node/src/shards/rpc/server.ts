@@ -1,6 +1,6 @@
 /** Serves the calls of routers, and keeps each of them informed about this shard (calls.ts). */
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
-import type { ShardPosition } from "../../replica/index.ts";
+import { type LateOutcome, lateOutcomeOf, type ShardPosition } from "../../replica/index.ts";
 import type { Channel, ChannelHandlers, ShardsSetup } from "../ports.ts";
 import { codeOf, Signal, tolerate } from "../tasks.ts";
 import {
@@ -126,9 +126,20 @@ export class ShardServer {
       if (code === "") this.#setup.log.warn({ err: error, method }, "a router's call failed");
       const message = error instanceof Error ? error.message : String(error);
       failureFormat.write(this.#begin(session, call).u8(0), { code, message });
+      if (method === "propose") this.#respondLate(session, call.id, lateOutcomeOf(error));
     } finally {
       if (isProposal) this.#proposals -= 1;
     }
+  }
+
+  /** Responds a second time when an unknown outcome becomes known, for the router's audit log. */
+  #respondLate(session: Session, id: number, late: LateOutcome | null): void {
+    void late?.then((result) => {
+      if (!this.#sessions.has(session)) return;
+      const frame = this.#begin(session, { id, method: "propose" });
+      if (result !== null) FORMATS.propose[1].write(frame.u8(1), result);
+      else failureFormat.write(frame.u8(0), { code: RETRY, message: "it wasn't applied" });
+    });
   }
 
   /** A router that has read everything so far is served even if others aren't reading. */

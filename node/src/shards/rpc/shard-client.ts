@@ -4,7 +4,7 @@
  * never older than a response.
  */
 import type { CommandResult, ShardEntry, ShardMember, ShardStep } from "../../kv/index.ts";
-import { ReplicaError, type ShardPosition } from "../../replica/index.ts";
+import { ReplicaError, type ShardPosition, unknownOutcome } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { BACKGROUND_MS, codeOf, Deadline, Signal, sleep, TICK_MS, tolerate } from "../tasks.ts";
 import {
@@ -270,7 +270,8 @@ export class ShardClient {
     }
   }
 
-  #toError(method: Method, { code, message }: CallError): ReplicaError {
+  #toError(method: Method, { code, message, late }: CallError): ReplicaError {
+    if (late !== null) return unknownOutcome(`shard ${this.number}: ${message}`, late);
     const isUnknown = isChange(method) && !RETRIED.has(code);
     const known = PASSED_ON.find((one) => one === code) ?? (isUnknown ? "OUTCOME_UNKNOWN" : null);
     return known === null

@@ -98,6 +98,7 @@ export async function makeApiWith(
     node: node.name,
     log: logger,
     freeBytesMin: () => 0,
+    writeStdout: async (lines) => void logged.push(Buffer.from(lines).toString()),
   });
   const finished: string[] = [];
   const peers = new ScriptedPeers();

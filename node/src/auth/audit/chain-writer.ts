@@ -1,0 +1,246 @@
+/**
+ * Writes lines to one output of the audit log. They gather in memory for a moment and are written
+ * in batches, so requests don't wait for them. Each batch ends with a seal, which has the hash of
+ * everything before it: changing or removing a line breaks the chain (protocol/src/audit.ts).
+ */
+import { createHash } from "node:crypto";
+import { type AuditExtra, type AuditPosition, auditLine } from "@kvcluster/protocol";
+import type { AuditStats } from "../../service/index.ts";
+
+/** The size of the lines that aren't about changes. */
+export type ExtraBytes = Record<AuditExtra, number>;
+
+export function noExtraBytes(): ExtraBytes {
+  return { reads: 0, rejections: 0 };
+}
+
+/** Where the lines go. */
+export interface AuditOutput {
+  /**
+   * Where the log goes on. `unsealed` are lines behind it: a node was killed while it wrote them.
+   */
+  readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
+  /** What should be there and is gone; null: nothing. */
+  readonly missing: AuditPosition | null;
+  /** The next batch belongs into another file. Extra bytes never make a file full. */
+  readonly isFull: boolean;
+  /** How many more bytes of this kind the current file takes. */
+  roomFor(extra: AuditExtra): number;
+  beginAnother(): Promise<void>;
+  /** Writes all of it or nothing. */
+  write(batch: Uint8Array, extraBytes: ExtraBytes): Promise<void>;
+  /** Makes everything up to `position` durable. */
+  sync(position: AuditPosition): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface ChainWriterSetup {
+  readonly output: AuditOutput;
+  readonly node: string;
+  /** The time in RFC 3339. */
+  readonly now: () => string;
+  readonly log: { error(fields: object, message: string): void };
+  /** Called after each batch. */
+  readonly onWritten: () => void;
+}
+
+export interface Line {
+  readonly text: string;
+  readonly bytes: number;
+  /** null: it counts toward the size at which the file is rotated. */
+  readonly extra: AuditExtra | null;
+  /** Called when it's written. */
+  readonly release: (() => void) | null;
+}
+
+/** How long entries are collected into a batch. */
+const BATCH_MS = 50;
+/** A power cut loses at most the entries of this period. */
+const SYNC_MS = 1000;
+/** Delay before a failed write is retried. */
+const RETRY_MS = 1000;
+/** What is hashed and written at a time. */
+const BATCH_BYTES = 2 ** 20;
+/** An output that takes longer for one batch is failing. Closing waits as long. */
+export const STALL_SECONDS = 5;
+
+const nothing = new Uint8Array(0);
+const LINE_BREAK = 0x0a;
+
+function countLines(bytes: Uint8Array): number {
+  return bytes.reduce((count, byte) => (byte === LINE_BREAK ? count + 1 : count), 0);
+}
+
+export class ChainWriter {
+  readonly #setup: ChainWriterSetup;
+  readonly #waiting: Line[] = [];
+  #waitingBytes = 0;
+  readonly #waitingExtra = noExtraBytes();
+  #sealed: AuditPosition;
+  /** When this process wrote its last seal; null: never. */
+  #sealedAt: string | null = null;
+  #syncedAt = 0;
+  #synced: AuditPosition;
+  #problem: string | null = null;
+  #running: Promise<void> | null = null;
+  #isClosing = false;
+  #isClosed = false;
+  /** The file that is written has the line of this start. */
+  #isStarted = false;
+  #wake: () => void = () => undefined;
+
+  constructor(setup: ChainWriterSetup) {
+    this.#setup = setup;
+    const { end, missing } = setup.output;
+    this.#sealed = end.sealed;
+    this.#synced = end.sealed;
+    this.#running = this.#run();
+    if (missing === null) return;
+    setup.log.error({ missing, found: end.sealed }, "the end of the audit log is missing");
+    const text = auditLine("cut", { time: setup.now(), ...missing });
+    this.add({ text, bytes: text.length, extra: null, release: null });
+  }
+
+  /** Why the output can't be written; null if it can. */
+  get problem(): string | null {
+    return this.#problem;
+  }
+
+  get sealed(): AuditStats["sealed"] {
+    return this.#sealedAt === null ? null : { at: this.#sealedAt, ...this.#sealed };
+  }
+
+  /** Whether the current file takes these bytes after those that wait. */
+  hasRoom(extra: AuditExtra, bytes: number): boolean {
+    return this.#waitingExtra[extra] + bytes <= this.#setup.output.roomFor(extra);
+  }
+
+  add(line: Line): void {
+    if (this.#isClosed) return;
+    this.#waiting.push(line);
+    this.#waitingBytes += line.bytes;
+    if (line.extra !== null) this.#waitingExtra[line.extra] += line.bytes;
+    this.#running ??= this.#run();
+  }
+
+  /** Writes what waits, if it can be written in time. */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    this.#wake();
+    const late = Promise.withResolvers<void>();
+    const timer = setTimeout(late.resolve, STALL_SECONDS * 1000);
+    await Promise.race([this.#running, late.promise]);
+    clearTimeout(timer);
+    this.#isClosed = true;
+    const lost = this.#waiting.length;
+    if (lost > 0) this.#setup.log.error({ lost }, "the end of the audit log couldn't be written");
+    // Closing a file waits for its pending write.
+    if (this.#running === null) await this.#setup.output.close();
+  }
+
+  async #run(): Promise<void> {
+    do {
+      await this.#pause();
+      const watching = this.#watchForStall();
+      try {
+        if (this.#waiting.length > 0 || !this.#isStarted) await this.#writeBatch();
+        await this.#syncWhenDue();
+        this.#problem = null;
+      } catch (error) {
+        this.#fail(error);
+        if (this.#isClosing) break;
+      } finally {
+        clearInterval(watching);
+      }
+    } while (this.#waiting.length > 0 || !this.#isStarted || this.#synced !== this.#sealed);
+    this.#running = null;
+  }
+
+  /** Counts ticks, so that a pause of this process doesn't look like a stalled output. */
+  #watchForStall(): NodeJS.Timeout {
+    let seconds = 0;
+    return setInterval(() => {
+      seconds += 1;
+      if (seconds === STALL_SECONDS) this.#fail(new Error(`a write takes over ${seconds} s`));
+    }, 1000).unref();
+  }
+
+  async #writeBatch(): Promise<void> {
+    const { output, now, node } = this.#setup;
+    if (output.isFull) {
+      this.#isStarted = false;
+      await output.beginAnother();
+    }
+    const lines = this.#nextLines();
+    const texts = lines.map(({ text }) => text);
+    if (!this.#isStarted) texts.unshift(auditLine("start", { time: now(), node, ...this.#sealed }));
+    const added = Buffer.from(texts.join(""));
+    const sealed = this.#positionAfter(added, texts.length);
+    const seal = Buffer.from(auditLine("seal", sealed));
+    const extraBytes = noExtraBytes();
+    for (const { extra, bytes } of lines) if (extra !== null) extraBytes[extra] += bytes;
+    // Otherwise the seals of a slow series of rejections would fill the file.
+    const cause = lines[0]?.extra ?? null;
+    if (cause !== null) extraBytes[cause] += seal.length;
+    await output.write(Buffer.concat([added, seal]), extraBytes);
+    this.#isStarted = true;
+    this.#sealed = sealed;
+    this.#sealedAt = now();
+    for (const { bytes, extra, release } of this.#waiting.splice(0, lines.length)) {
+      this.#waitingBytes -= bytes;
+      if (extra !== null) this.#waitingExtra[extra] -= bytes;
+      release?.();
+    }
+    this.#setup.onWritten();
+  }
+
+  #nextLines(): readonly Line[] {
+    let count = 0;
+    for (let bytes = 0; count < this.#waiting.length && bytes < BATCH_BYTES; count += 1) {
+      bytes += this.#waiting[count]?.bytes ?? 0;
+    }
+    return this.#waiting.slice(0, count);
+  }
+
+  #positionAfter(added: Uint8Array, count: number): AuditPosition {
+    const { lines, hash: previous } = this.#sealed;
+    // Only the first batch can have some before it.
+    const { sealed: first, unsealed } = this.#setup.output.end;
+    const before = first === this.#sealed ? unsealed : nothing;
+    return {
+      lines: lines + countLines(before) + count,
+      hash: createHash("sha256").update(previous).update(before).update(added).digest("hex"),
+    };
+  }
+
+  async #syncWhenDue(): Promise<void> {
+    const nowMs = performance.now();
+    const isLast = this.#isClosing && this.#waiting.length === 0;
+    if (nowMs - this.#syncedAt < SYNC_MS && !isLast) return;
+    const sealed = this.#sealed;
+    await this.#setup.output.sync(sealed);
+    this.#syncedAt = nowMs;
+    this.#synced = sealed;
+  }
+
+  #fail(error: unknown): void {
+    const problem = error instanceof Error ? error.message : String(error);
+    if (problem !== this.#problem) {
+      this.#setup.log.error({ err: error }, "the audit log can't be written");
+    }
+    this.#problem = problem;
+  }
+
+  /** Full batches follow each other at once, or entries would be lost while the disk is idle. */
+  async #pause(): Promise<void> {
+    if (this.#isClosing) return;
+    const batchMs = this.#waitingBytes < BATCH_BYTES ? BATCH_MS : 0;
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, this.#problem === null ? batchMs : RETRY_MS);
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+}

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { clientOf, type Entry, rejected, requestsIn } from "../../../testing/auth/audit-log.ts";
+import {
+  CLIENT_RATE,
+  COUNT_TICK_MS,
+  COUNT_TICKS_MAX,
+  LimitedEntries,
+  NAMED_COUNTS_MAX,
+  TOTAL_RATE,
+} from "./limited-entries.ts";
+
+function makeLimited(t: TestContext) {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const state = { hasRoom: true, bytes: 0, entries: [] as Entry[] };
+  const limited = new LimitedEntries({
+    nowMs: () => 5,
+    hasRoom: () => state.hasRoom,
+    write: (line) => {
+      state.bytes += Buffer.byteLength(line);
+      state.entries.push(JSON.parse(line));
+    },
+  });
+  return { limited, state };
+}
+
+test("a flood is counted without a later rejection, and doesn't hide other clients", (t) => {
+  const { limited, state } = makeLimited(t);
+  let described = 0;
+  const about = (): object => {
+    described += 1;
+    return { keys: Array.from({ length: 16 }, () => "\u0001".repeat(4096)) };
+  };
+  for (let i = 0; i < 1000; i += 1) limited.add(clientOf("flooder"), { ...rejected, about });
+  assert.equal(described, state.entries.length);
+  assert.equal(state.entries[0]?.["more"], 15);
+  assert.ok(state.bytes < CLIENT_RATE.burstBytes + 2048, `${state.bytes}`);
+  limited.add(clientOf("flooder"), { ...rejected, outcome: "LIMIT_REACHED" });
+  limited.add(clientOf("quiet"), rejected);
+  assert.deepEqual(state.entries.at(-1)?.["keys"], ["a"]);
+  t.mock.timers.tick(COUNT_TICK_MS);
+  const groups = Object.groupBy(state.entries, ({ subject, outcome }) => `${subject} ${outcome}`);
+  assert.deepEqual(
+    Object.entries(groups).map(([group, entries = []]) => [group, requestsIn(entries)]),
+    [
+      ["flooder FORBIDDEN", 1000],
+      ["quiet FORBIDDEN", 1],
+      ["flooder LIMIT_REACHED", 1],
+    ],
+  );
+});
+
+test("any number of clients with long names is counted in limited space", (t) => {
+  const { limited, state } = makeLimited(t);
+  const flood = (clients: number): void => {
+    for (let i = 0; i < clients; i += 1) limited.add(clientOf(`${"s".repeat(1000)}${i}`), rejected);
+  };
+  flood(NAMED_COUNTS_MAX + 1000);
+  assert.ok(state.bytes < TOTAL_RATE.burstBytes + 1024);
+  const detailed = state.entries.length;
+  t.mock.timers.tick(COUNT_TICK_MS);
+  assert.equal(requestsIn(state.entries), NAMED_COUNTS_MAX + 1000);
+  const subjects = new Set(state.entries.slice(detailed).map(({ subject }) => subject));
+  assert.equal(subjects.size, NAMED_COUNTS_MAX + 1);
+  assert.ok(state.bytes < 600 * state.entries.length);
+  // The counts were so many that the next ones are collected for longer.
+  const written = state.entries.length;
+  flood(1);
+  for (let tick = 0; tick < COUNT_TICKS_MAX; tick += 1) {
+    assert.equal(state.entries.length, written);
+    t.mock.timers.tick(COUNT_TICK_MS);
+  }
+  assert.equal(state.entries.length, written + 1);
+});
+
+test("while the log is behind, rejections are only counted, whatever their variety", (t) => {
+  const { limited, state } = makeLimited(t);
+  state.hasRoom = false;
+  for (let i = 0; i < 2 * NAMED_COUNTS_MAX; i += 1) {
+    limited.add({ identity: null, address: `${i}` }, { ...rejected, action: `${i}` });
+  }
+  t.mock.timers.tick(COUNT_TICK_MS);
+  assert.equal(state.entries.length, 0);
+  state.hasRoom = true;
+  t.mock.timers.tick(COUNT_TICK_MS);
+  assert.equal(requestsIn(state.entries), 2 * NAMED_COUNTS_MAX);
+  assert.ok(state.entries.length < 1.2 * NAMED_COUNTS_MAX);
+});

@@ -1,0 +1,160 @@
+/**
+ * Entries that cost a client nothing, such as rejections. Within a budget of bytes, each gets an
+ * abbreviated line. Beyond it, they are counted by client, action and outcome, and the counts are
+ * written a moment later. No request is left out, however many there are.
+ */
+import { auditLine } from "@kvcluster/protocol";
+import type { Actor, LazyAuditEntry } from "../../service/index.ts";
+import { ANONYMOUS, abbreviate, type ClientName, clientNameOf, cut } from "./entry-lines.ts";
+
+interface Rate {
+  readonly burstBytes: number;
+  readonly bytesPerSecond: number;
+}
+
+/** For each client, and for all clients without a valid token together. */
+export const CLIENT_RATE: Rate = { burstBytes: 64 * 1024, bytesPerSecond: 512 };
+export const TOTAL_RATE: Rate = { burstBytes: 128 * 1024, bytesPerSecond: 4096 };
+/** Beyond this rate, counts are collected for longer, up to `COUNT_TICKS_MAX`. */
+const COUNTS_RATE: Rate = { burstBytes: 2 * 2 ** 20, bytesPerSecond: 16 * 1024 };
+export const COUNT_TICK_MS = 1000;
+export const COUNT_TICKS_MAX = 60;
+/** Further counts don't name their client. Clients without a valid token can use half. */
+export const NAMED_COUNTS_MAX = 10_000;
+/** Further counts name neither their action nor their outcome. */
+const COUNTS_MAX = NAMED_COUNTS_MAX + 1000;
+/** At this number, all clients get a new budget. The total one still applies. */
+const BUDGETS_MAX = 1000;
+
+/** A token bucket that can be overdrawn, because a line's size is known only afterwards. */
+class Budget {
+  readonly #rate: Rate;
+  #bytes: number;
+  #atMs = 0;
+
+  constructor(rate: Rate) {
+    this.#rate = rate;
+    this.#bytes = rate.burstBytes;
+  }
+
+  isAvailable(nowMs: number): boolean {
+    const { burstBytes, bytesPerSecond } = this.#rate;
+    const earned = (Math.max(0, nowMs - this.#atMs) * bytesPerSecond) / 1000;
+    this.#bytes = Math.min(burstBytes, this.#bytes + earned);
+    this.#atMs = nowMs;
+    return this.#bytes > 0;
+  }
+
+  spend(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+}
+
+interface Group {
+  readonly client: ClientName;
+  /** undefined: the requests came from several. */
+  address: string | undefined;
+  readonly action: string;
+  readonly outcome: string;
+}
+
+interface Count extends Group {
+  readonly sinceMs: number;
+  requests: number;
+}
+
+export interface LimitedEntriesPorts {
+  /** Milliseconds since 1970. */
+  nowMs(): number;
+  /** False while many earlier lines wait to be written. */
+  hasRoom(): boolean;
+  write(line: string): void;
+}
+
+export class LimitedEntries {
+  readonly #ports: LimitedEntriesPorts;
+  readonly #total = new Budget(TOTAL_RATE);
+  readonly #budgets = new Map<ClientName, Budget>();
+  readonly #countsBudget = new Budget(COUNTS_RATE);
+  readonly #counts = new Map<string, Count>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(ports: LimitedEntriesPorts) {
+    this.#ports = ports;
+  }
+
+  add(actor: Actor, entry: LazyAuditEntry): void {
+    const nowMs = this.#ports.nowMs();
+    const client = clientNameOf(actor);
+    const { address } = actor;
+    const [action, outcome] = [cut(entry.action), cut(entry.outcome)];
+    const group = { client, address, action, outcome };
+    const isAvailable = this.#total.isAvailable(nowMs) && this.#ports.hasRoom();
+    const budget = isAvailable ? this.#budgetOf(client) : null;
+    if (budget === null || !budget.isAvailable(nowMs)) {
+      this.#count(group, nowMs);
+      return;
+    }
+    const about = typeof entry.about === "function" ? entry.about() : entry.about;
+    const bytes = this.#write(group, abbreviate(about));
+    budget.spend(bytes);
+    this.#total.spend(bytes);
+  }
+
+  /** Writes the counts now. Each line stands for one request and `suppressed` more. */
+  flush(): void {
+    clearTimeout(this.#timer);
+    for (const count of this.#counts.values()) {
+      const since = new Date(count.sinceMs).toISOString();
+      this.#countsBudget.spend(this.#write(count, { since, suppressed: count.requests - 1 }));
+    }
+    this.#counts.clear();
+  }
+
+  #budgetOf(client: ClientName): Budget {
+    const known = this.#budgets.get(client);
+    if (known !== undefined) return known;
+    if (this.#budgets.size >= BUDGETS_MAX) this.#budgets.clear();
+    const budget = new Budget(CLIENT_RATE);
+    this.#budgets.set(client, budget);
+    return budget;
+  }
+
+  #count(group: Group, nowMs: number): void {
+    const { client, address, action, outcome } = group;
+    const isAnonymous = client === ANONYMOUS;
+    const key = `${isAnonymous ? (address ?? "*") : client}\n${action}\n${outcome}`;
+    const count = this.#counts.get(key);
+    if (count !== undefined) {
+      count.requests += 1;
+      if (count.address !== address) count.address = undefined;
+      return;
+    }
+    const { size } = this.#counts;
+    if (address !== undefined && size >= NAMED_COUNTS_MAX / (isAnonymous ? 2 : 1)) {
+      this.#count({ client: ANONYMOUS, address: undefined, action, outcome }, nowMs);
+    } else if (size >= COUNTS_MAX && action !== "*") {
+      this.#count({ ...group, action: "*", outcome: "*" }, nowMs);
+    } else {
+      if (size === 0) this.#flushLater(1);
+      this.#counts.set(key, { ...group, sinceMs: nowMs, requests: 1 });
+    }
+  }
+
+  #flushLater(ticks: number): void {
+    this.#timer = setTimeout(() => {
+      const isDue = this.#countsBudget.isAvailable(this.#ports.nowMs()) || ticks >= COUNT_TICKS_MAX;
+      if (isDue && this.#ports.hasRoom()) this.flush();
+      else this.#flushLater(ticks + 1);
+    }, COUNT_TICK_MS).unref();
+  }
+
+  /** @returns the size of the line */
+  #write({ client, address, action, outcome }: Group, about: object): number {
+    const time = new Date(this.#ports.nowMs()).toISOString();
+    const fields = { time, ...JSON.parse(client), address, action, ...about, outcome };
+    const line = auditLine("request", fields);
+    this.#ports.write(line);
+    return Buffer.byteLength(line);
+  }
+}

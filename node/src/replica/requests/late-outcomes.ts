@@ -1,0 +1,58 @@
+/**
+ * Proposals whose callers got OUTCOME_UNKNOWN, and whose outcome may still become known. The audit
+ * log needs it: a write that commits after its deadline changes the store like any other.
+ */
+import type { CommandResult } from "../../kv/index.ts";
+import type { LateOutcome } from "../api.ts";
+
+interface Awaited<Route> {
+  readonly resolve: (result: CommandResult | null) => void;
+  /** Where the proposal was sent. null: it may have been applied without this node's notice. */
+  route: Route | null;
+}
+
+export class LateOutcomes<Route = never> {
+  readonly #awaited = new Map<number, Awaited<Route>>();
+  readonly #max: number;
+
+  /** @param max beyond this number, the oldest outcomes stay unknown */
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  add(id: number, route: Route | null): LateOutcome {
+    if (this.#awaited.size >= this.#max) {
+      const [oldest = id] = this.#awaited.keys();
+      this.#awaited.delete(oldest);
+    }
+    return new Promise((resolve) => this.#awaited.set(id, { resolve, route }));
+  }
+
+  /** @param result null: the proposal will never be applied */
+  settle(id: number, result: CommandResult | null): void {
+    this.#awaited.get(id)?.resolve(result);
+    this.#awaited.delete(id);
+  }
+
+  /** The proposal wasn't accepted on this route. */
+  dismiss(id: number, route: Route): void {
+    if (this.#awaited.get(id)?.route === route) this.settle(id, null);
+  }
+
+  /** Nothing that was sent on these routes will be applied any more. */
+  dismissAll(hasEnded: (route: Route) => boolean): void {
+    for (const [id, { route }] of this.#awaited) {
+      if (route !== null && hasEnded(route)) this.settle(id, null);
+    }
+  }
+
+  /** Any of them may have been applied. From now on, only a result settles them. */
+  doubt(): void {
+    for (const awaited of this.#awaited.values()) awaited.route = null;
+  }
+
+  /** Their outcomes stay unknown. */
+  clear(): void {
+    this.#awaited.clear();
+  }
+}

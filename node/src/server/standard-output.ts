@@ -1,0 +1,148 @@
+/**
+ * The only writer of standard output, for the node's log and the audit log. It never blocks the
+ * event loop, never fails, and keeps lines whole and in order. If nothing reads the output, it
+ * holds a limited amount of log lines and drops the rest.
+ *
+ * pino's own destination sleeps or buffers when a pipe is full, and can't tell the audit log when a
+ * batch is written. `process.stdout` blocks on files and terminals, and can't be flushed at exit.
+ */
+import { fstatSync, write, writeSync } from "node:fs";
+import { codeOf } from "../service/index.ts";
+
+/** Log lines that wait. The audit log has its own limit. */
+export const LOG_BYTES_MAX: number = 4 * 2 ** 20;
+/** The delay before a failed write is retried doubles up to this. */
+const RETRY_MS_MAX = 100;
+/** How long an exiting process waits for a full pipe. */
+const EXIT_WAIT_MS = 500;
+
+interface Chunk {
+  /** What remains to be written. */
+  bytes: Uint8Array;
+  readonly onWritten: () => void;
+}
+
+export class StandardOutput {
+  /** Called with the number of dropped log lines, once the output accepts lines again. */
+  onDropped: (lines: number) => void = () => undefined;
+  readonly #descriptor: number;
+  /** A pipe or a socket. Anything else is written in the thread pool. */
+  readonly #isPipe: boolean;
+  #waiting: Chunk[] = [];
+  /** The chunk that is being written, before those that wait. */
+  #current: Chunk | null = null;
+  #isRunning = false;
+  #isInThreadPool = false;
+  #logBytes = 0;
+  #dropped = 0;
+
+  /** @param descriptor must be non-blocking if it's a pipe or a socket */
+  constructor(descriptor: number) {
+    this.#descriptor = descriptor;
+    const stats = fstatSync(descriptor);
+    this.#isPipe = stats.isFIFO() || stats.isSocket();
+  }
+
+  /** Opens the process's standard output, and flushes it when the process exits. */
+  static open(): StandardOutput {
+    // Creating `process.stdout` makes a pipe non-blocking.
+    const output = new StandardOutput(process.stdout.fd);
+    process.on("exit", () => output.flushSync());
+    return output;
+  }
+
+  /** Queues or drops a line of the node's log. pino calls it. */
+  write(line: string): void {
+    if (this.#logBytes >= LOG_BYTES_MAX) {
+      this.#dropped += 1;
+      return;
+    }
+    const bytes = Buffer.from(line);
+    this.#logBytes += bytes.length;
+    const onWritten = (): void => {
+      this.#logBytes -= bytes.length;
+    };
+    this.#add({ bytes, onWritten });
+  }
+
+  /** Resolves when the lines are written, which may be never. They aren't dropped. */
+  writeAll(bytes: Uint8Array): Promise<void> {
+    return new Promise((onWritten) => this.#add({ bytes, onWritten }));
+  }
+
+  /** Writes what waits before the process exits, so that the reason for a crash isn't lost. */
+  flushSync(): void {
+    const endsAtMs = performance.now() + EXIT_WAIT_MS;
+    const sleeper = new Int32Array(new SharedArrayBuffer(4));
+    const current = this.#isInThreadPool || this.#current === null ? [] : [this.#current];
+    for (const chunk of [...current, ...this.#waiting.splice(0)]) {
+      while (chunk.bytes.length > 0) {
+        try {
+          chunk.bytes = chunk.bytes.subarray(writeSync(this.#descriptor, chunk.bytes));
+        } catch (error) {
+          if (codeOf(error) !== "EAGAIN" || performance.now() >= endsAtMs) return;
+          Atomics.wait(sleeper, 0, 0, 1);
+        }
+      }
+    }
+  }
+
+  #add(chunk: Chunk): void {
+    this.#waiting.push(chunk);
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    queueMicrotask(() => void this.#run());
+  }
+
+  async #run(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      const chunks = this.#waiting;
+      this.#waiting = [];
+      const onWritten = (): void => {
+        for (const chunk of chunks) chunk.onWritten();
+      };
+      await this.#writeChunk({ bytes: Buffer.concat(chunks.map(({ bytes }) => bytes)), onWritten });
+      const dropped = this.#dropped;
+      if (dropped === 0 || this.#logBytes >= LOG_BYTES_MAX) continue;
+      this.#dropped = 0;
+      this.onDropped(dropped);
+    }
+    this.#isRunning = false;
+  }
+
+  /** Retries after any error: a full disk can get space, and a named pipe a new reader. */
+  async #writeChunk(chunk: Chunk): Promise<void> {
+    this.#current = chunk;
+    for (let retryMs = 1; chunk.bytes.length > 0; ) {
+      const written = this.#isPipe ? this.#writeToPipe(chunk) : await this.#writeToFile(chunk);
+      chunk.bytes = chunk.bytes.subarray(written);
+      if (written > 0) retryMs = 1;
+      else {
+        await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
+        retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
+      }
+    }
+    this.#current = null;
+    chunk.onWritten();
+  }
+
+  /** @returns the number of bytes written; 0 after an error, which can't be logged anywhere */
+  #writeToPipe({ bytes }: Chunk): number {
+    try {
+      return writeSync(this.#descriptor, bytes);
+    } catch {
+      return 0;
+    }
+  }
+
+  /** @returns as `#writeToPipe` */
+  #writeToFile({ bytes }: Chunk): Promise<number> {
+    this.#isInThreadPool = true;
+    return new Promise((resolve) => {
+      write(this.#descriptor, bytes, (error, written) => {
+        this.#isInThreadPool = false;
+        resolve(error === null ? written : 0);
+      });
+    });
+  }
+}
