@@ -19,7 +19,17 @@ export {
   NO_METHOD,
 } from "./admission.ts";
 export { ApiError, codeOf, toApiError } from "./api-error.ts";
-export type { Actor, Audit, AuditEntry, AuditStats, Peer } from "./audit.ts";
+export {
+  type Actor,
+  type Audit,
+  type AuditEntry,
+  type AuditReservation,
+  type AuditStats,
+  charsOf,
+  type LazyAuditEntry,
+  type Peer,
+  recordExpiry,
+} from "./audit.ts";
 export type {
   Action,
   Authorizer,
