@@ -297,8 +297,8 @@ const dataErrors = {
     title: "Too many leases",
     retryable: false,
     meaning:
-      "The cluster has reached `limits.leasesMax`. Each write with `ttl` also creates a lease. " +
-      "Nothing was written.",
+      "The cluster has reached `limits.leasesMax`, or the rest is kept for clients that have " +
+      "fewer leases. Each write with `ttl` also creates a lease. Nothing was written.",
     action:
       "Revoke unused leases (`kv lease list`), share one lease between keys, or raise " +
       "`limits.leasesMax`.",

@@ -141,12 +141,16 @@ const limitsSchema = section({
       unit: "keys",
     },
   ),
-  connectionsMax: number("Maximum number of HTTP connections. Further ones are closed.", {
-    min: 1,
-    max: 1_000_000,
-    default: 10_000,
-    unit: "count",
-  }),
+  connectionsMax: number(
+    "Maximum number of connections to each client port. A further one displaces an " +
+      "unauthenticated one, or one of the client that has the most.",
+    {
+      min: 1,
+      max: 1_000_000,
+      default: 10_000,
+      unit: "count",
+    },
+  ),
   requestsInFlightMax: number(
     "Maximum number of requests in flight, over all APIs. Further ones get OVERLOADED. " +
       "One client can have four fifths of them.",
@@ -169,8 +173,8 @@ const limitsSchema = section({
     },
   ),
   leasesMax: number(
-    "Maximum number of leases in the cluster. Each write with `ttl` has one. The leader " +
-      "needs about 200 bytes of memory for each.",
+    "Maximum number of leases in the cluster. Each write with `ttl` has one. One client can " +
+      "have four fifths of them. The leader needs about 200 bytes of memory for each.",
     { min: 1, max: 1_000_000, default: defaultLimits.leasesMax, unit: "count" },
   ),
 });

@@ -50,6 +50,15 @@ function writeQueue(divisor: number): Rule {
   };
 }
 
+/**
+ * The length of a queue that doesn't know its clients, and so can't share itself among them. It
+ * holds all requests in flight, and what streams and other shards add.
+ */
+const requestQueue = derived(
+  "limits.requestsInFlightMax",
+  ({ limits }) => limits.requestsInFlightMax + 16_384,
+);
+
 const rules = {
   auth: {
     /** Verified tokens in the cache. */
@@ -122,10 +131,10 @@ const rules = {
     inboxItemsMax: fixed(16_384, "memoryBytes"),
     inboxBytesMax: memoryShare(16, 16, 64),
     /** Pending writes on this node. Further ones get OVERLOADED. */
-    proposalsMax: fixed(16_384, "limits.requestsInFlightMax"),
+    proposalsMax: requestQueue,
     proposalBytesMax: writeQueue(16),
     /** Pending linearizable reads. Further ones get OVERLOADED. */
-    readsMax: fixed(16_384, "limits.requestsInFlightMax"),
+    readsMax: requestQueue,
     /** Pending membership changes and leadership transfers. */
     adminRequestsMax: fixed(16, "limits.requestsInFlightMax"),
     /** How often the node checks that it can serve linearizable reads. */

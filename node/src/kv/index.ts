@@ -11,7 +11,8 @@ export {
   readsRange,
   readsValue,
 } from "./apply/apply.ts";
-export { isGuest, LEASE_KEY_BYTES_MAX, leaseAfter } from "./apply/lease.ts";
+export { hasPrefix } from "./apply/growth.ts";
+export { creatorOf, isGuest, LEASE_KEY_BYTES_MAX, leaseAfter, withCreator } from "./apply/lease.ts";
 export { hasDuplicateKey } from "./apply/put-delete.ts";
 export { deletionBytesMax } from "./apply/range-budget.ts";
 export { tenuresFrom } from "./apply/shard.ts";
@@ -30,6 +31,7 @@ export {
   writeSealingKey,
 } from "./cluster-settings.ts";
 export {
+  commandBytes,
   commandFormat,
   decodeCommand,
   encodeCommand,
@@ -51,6 +53,7 @@ export {
   decodeRecordInBlock,
   encodeIdempotencyRecord,
   encodeRecordBlock,
+  ID_CLIENT_BYTES,
   idempotencyRecordFormat,
   RECORD_KEY_LENGTH_MAX,
 } from "./codec/idempotency.ts";
@@ -203,6 +206,7 @@ export type {
   Condition,
   CopiedBatch,
   DeleteOperation,
+  Growth,
   IdempotencyMark,
   IdempotencyRecord,
   ImportCommand,

@@ -68,11 +68,25 @@ export interface DeleteOperation {
   readonly key: Uint8Array;
 }
 
+/** What a write adds under a prefix, less what it replaces and deletes there. */
+export interface Growth {
+  readonly prefix: Uint8Array;
+  readonly keys: number;
+  /** Of the keys and their encrypted values. */
+  readonly bytes: number;
+}
+
+/** A write that is close to a quota. */
+export interface LimitedGrowth {
+  /** The write fails with CONFLICT if it would add more. */
+  readonly growthMax?: readonly Growth[];
+}
+
 /** When a lease ends, its keys are deleted. Renewals are in the memory of the leader only. */
 export interface Lease {
   /** Time after which the lease ends, unless it's renewed. */
   readonly ttlMs: number;
-  /** Describes its creator. Opaque here (service/lease/owner.ts). */
+  /** Describes its creator. Opaque here, except for `creatorOf` (service/lease/owner.ts). */
   readonly owner: string;
 }
 
@@ -486,7 +500,7 @@ export type Command =
   | ImportCommand
   | { readonly type: "archive"; readonly step: ArchiveStep }
   | { readonly type: "shard"; readonly step: ShardStep }
-  | (PutOperation & { readonly condition: Condition })
+  | (PutOperation & { readonly condition: Condition } & LimitedGrowth)
   | (DeleteOperation & { readonly condition: Condition })
   /** Deletes [start, end); an empty end means to the last key. Rejected whole above its limits. */
   | ({
@@ -495,9 +509,12 @@ export type Command =
       readonly end: Uint8Array;
     } & RangeLimits)
   /** All or nothing, in one revision. Rejected if it names a key twice. */
-  | { readonly type: "batch"; readonly operations: readonly (PutOperation | DeleteOperation)[] }
+  | ({
+      readonly type: "batch";
+      readonly operations: readonly (PutOperation | DeleteOperation)[];
+    } & LimitedGrowth)
   /** All or nothing, in one revision. */
-  | ({ readonly type: "transaction" } & Transaction & RangeLimits)
+  | ({ readonly type: "transaction" } & Transaction & RangeLimits & LimitedGrowth)
   /**
    * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.
    * Inside `idempotent`, it keeps later copies of the request from taking effect.
@@ -507,7 +524,7 @@ export type Command =
       readonly revision: Revision;
       readonly succeeded: boolean;
     }
-  /** Rejected if there are `leasesMax` leases. */
+  /** Rejected if there are `leasesMax` leases, or if its creator has its share of them. */
   | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax: number } & Lease)
   /** Ends a lease: deletes all of its keys in one revision. */
   | {

@@ -165,8 +165,8 @@ export interface UsageMeter {
   /** Replaces the list of prefixes that are counted. */
   countUsage(prefixes: readonly Uint8Array[]): void;
   /**
-   * The usage as of the last applied entry, in the order of the prefixes. It's empty until storage
-   * first reports it, and may be too low while the initial count is running.
+   * The usage as of the last applied entry, in the order of the prefixes. It may be too low
+   * while the initial count of a prefix is running.
    */
   readonly usage: readonly PrefixUsage[];
 }

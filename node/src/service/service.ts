@@ -27,9 +27,11 @@ import { Transactions } from "./kv/transactions.ts";
 import { Leases } from "./lease/leases.ts";
 import { Locks } from "./lease/locks.ts";
 import { Clients, type ClientsPorts } from "./limits/clients.ts";
+import { Connections } from "./limits/connections.ts";
 import { MemoryBudget } from "./limits/memory-budget.ts";
 import { Quotas } from "./limits/quotas.ts";
 import { Scheduler } from "./limits/scheduler.ts";
+import { storeUsageOf } from "./limits/store-usage.ts";
 import { WatchBuffers } from "./limits/watch-buffers.ts";
 import type { Sealer } from "./sealer.ts";
 import { Freshness } from "./watch/freshness.ts";
@@ -98,6 +100,8 @@ export class Service {
   >;
   /** Admission and per-client limits. An API admits each request here after authenticating it. */
   readonly clients: Clients;
+  /** Limits the connections of each port. An API reports here who has authenticated on which. */
+  readonly connections: Connections;
   readonly quotas: Quotas;
   readonly keys: Keys;
   readonly transactions: Transactions;
@@ -131,11 +135,15 @@ export class Service {
     const { requestsInFlightMax } = limits;
     const nowMs = (): number => performance.now();
     this.clients = new Clients({ requestsInFlightMax, nowMs, log: ports.log });
+    this.connections = new Connections(limits.connectionsMax);
     const audit = ports.audit ?? null;
     const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients, shards });
     this.gate = gate;
-    this.quotas = new Quotas(ports.usage ?? noUsage);
-    const writer = new IdempotentWriter(sealer, tasks, this.quotas);
+    this.quotas = new Quotas(
+      storeUsageOf(ports.usage ?? noUsage, node, () => shards?.current() ?? null),
+    );
+    const queueBytes = Math.min(config.raft.uncommittedBytesMax, config.replica.proposalBytesMax);
+    const writer = new IdempotentWriter({ sealer, tasks, quotas: this.quotas, queueBytes });
     this.leases = new Leases(gate, {
       writer,
       limits,

@@ -77,6 +77,10 @@ export class Host {
       },
       census: () => census.take(),
       load: async () => load.recent(),
+      usage: async () => {
+        const { usage, decidedMove } = this.report("leader");
+        return { usage, decidedMove };
+      },
       openSnapshot: (pause) => this.snapshots.open(pause),
       readSnapshot: (request) => this.snapshots.read(request),
       closeSnapshot: async (pause) => this.snapshots.close(pause),

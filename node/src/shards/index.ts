@@ -22,5 +22,5 @@ export type { DryRunClient } from "./routing/dry-run.ts";
 export { Feed } from "./routing/feed.ts";
 export type { RoutedRequest } from "./routing/routed-replica.ts";
 export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";
-export { Shards } from "./shards.ts";
+export { Shards, type UsageRefresh } from "./shards.ts";
 export { codeOf, Deadline, sleep, tolerate } from "./tasks.ts";

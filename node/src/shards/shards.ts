@@ -1,6 +1,6 @@
 /** Sharding on one node: it connects the router, the server and the leader's background work. */
 
-import { isSameKey, type ShardState } from "../kv/index.ts";
+import { isSameKey, prefixInterval, type ShardState, toBound } from "../kv/index.ts";
 import type {
   MemberAnnouncement,
   OtherShards,
@@ -29,6 +29,17 @@ function milestoneOf(state: ShardState): string {
   const { map, frozen, decided, incoming, adopted, garbage, floor, pausedAt } = state;
   const move = [incoming?.move.id, frozen?.revision, decided.move, adopted, garbage.length];
   return [map.version, floor, pausedAt, ...move].join();
+}
+
+/** A request to bring the usage of some prefixes up to date. */
+export interface UsageRefresh {
+  readonly prefixes: readonly Uint8Array[];
+  /**
+   * Whether to wait also for writes that have timed out, but may still be committed. That takes a
+   * log entry without an effect: no leader appends a write after its deadline.
+   */
+  readonly flushes: boolean;
+  readonly deadlineMs: number;
 }
 
 export class Shards implements Router, OtherShards {
@@ -166,6 +177,30 @@ export class Shards implements Router, OtherShards {
       bytes: total(prefix, "bytes"),
     }));
     return this.#usage;
+  }
+
+  /**
+   * Makes `usage` include all acknowledged writes. A shard that is down keeps its last report.
+   * @throws ReplicaError as `ReplicaPort.propose`
+   */
+  async refreshUsage({ prefixes, flushes, deadlineMs }: UsageRefresh): Promise<void> {
+    const { topology } = this;
+    const deadline = topology.deadline(deadlineMs);
+    const flush = { command: { type: "reject", code: "CONFLICT" }, writer: null } as const;
+    const refresh = async (shard: ShardClient): Promise<void> => {
+      try {
+        await (flushes ? shard.call("propose", flush, deadline) : shard.readBarrier(deadline));
+        if (shard !== topology.own) await shard.refreshUsage(deadline);
+      } catch (error) {
+        if (!shard.isDown) throw error;
+        tolerate(error);
+      }
+    };
+    const holders = prefixes.flatMap((prefix) =>
+      topology.membersOf(topology.holders(prefixInterval(toBound(prefix)))),
+    );
+    await Promise.all([...new Set(holders)].map(refresh));
+    this.forgetUsage();
   }
 
   /** Call it when the prefixes with quotas change. */

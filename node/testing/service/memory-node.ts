@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { type Command, type CommandResult, encodeCommand } from "../../src/kv/index.ts";
-import { EngineReader, StateMachine } from "../../src/mvcc/index.ts";
+import { EngineReader, StateMachine, USAGE_STATS } from "../../src/mvcc/index.ts";
 import {
   type ClusterId,
   type Configuration,
@@ -33,6 +33,7 @@ import {
   type LeaseQuery,
   type NodePhase,
   type NodeService,
+  type PrefixUsage,
   ReplicaError,
   type ReplicaErrorCode,
   type ReplicaService,
@@ -106,6 +107,19 @@ export class MemoryReplica implements ReplicaService {
   }
 
   touchHistory(): void {}
+
+  countUsage(prefixes: readonly Uint8Array[]): void {
+    this.store.countUsage(prefixes);
+    while (this.store.usage?.isReading) this.store.readUsage();
+  }
+
+  get usage(): readonly PrefixUsage[] {
+    const stats = this.store.usage?.stats ?? [];
+    return Array.from({ length: stats.length / USAGE_STATS }, (_, at) => ({
+      keys: stats[at * USAGE_STATS] ?? 0,
+      bytes: stats[at * USAGE_STATS + 1] ?? 0,
+    }));
+  }
 
   isImporting(): boolean {
     return this.status().state.settings.import?.isActive === true;

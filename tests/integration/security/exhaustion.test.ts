@@ -119,18 +119,18 @@ test("a thousand silent connections neither slow others down nor stay", DEADLINE
 });
 
 test(
-  "connections above the limit are closed at once, and those below it still served",
+  "silent connections above the limit displace each other, and a client still gets in",
   DEADLINE,
   async (t) => {
-    // The first connection has to outlast the opening of the others.
+    // No connection may time out before the client has connected.
     const timeouts = { ...quick.timeouts, headersMs: 5_000, bodyMs: 5_000 };
     const own = await startTarget({ ...quick, timeouts, limits: { connectionsMax: 20 } });
-    const first = await RawConnection.open(t, own.node.clientAddress);
     const crowd = await Promise.all(
       Array.from({ length: 40 }, () => RawConnection.open(t, own.node.clientAddress)),
     );
-    first.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n");
-    assert.deepEqual(statusesOf(await first.gets(/"ok":true/)), [200]);
+    const last = await RawConnection.open(t, own.node.clientAddress);
+    last.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n");
+    assert.deepEqual(statusesOf(await last.gets(/"ok":true/)), [200]);
     await Promise.all(crowd.map((connection) => isCut("crowd", connection)));
     await own.isUnharmed();
   },

@@ -103,6 +103,17 @@ scenario("a quota counts the whole batch, and the keys that it replaces on any s
   await write("p/qa", "p/qb", "p/qc");
 });
 
+scenario("a quota holds for writes that alternate between shards without a pause", async () => {
+  const full = { code: "QUOTA_EXCEEDED" };
+  for (const via of [0, 1, 0]) {
+    await store.via(1 - via).deleteRange({ prefix: "p/q" }, SPLIT);
+    for (const key of ["p/qb", "p/qa", "p/qc"]) await store.via(via).put(key, "");
+    for (const other of [0, 1]) await assert.rejects(store.via(other).put("p/qd", ""), full);
+  }
+  const rename = [{ type: "delete", key: "p/qa" } as const, ...puts("p/qd")];
+  await assert.rejects(store.via(0).batch(rename, SPLIT), full);
+});
+
 scenario("an error after a partial success says so", async () => {
   const client = store.via(0);
   await client.batch(puts("p/a", ...numbered("p/b", DELETE_MAX + 1)), SPLIT);

@@ -6,6 +6,7 @@ import {
   type ClusterSettings,
   type Command,
   type CommandResult,
+  creatorOf,
   type EffectSink,
   FIRST_SETTINGS,
   fromBound,
@@ -93,6 +94,10 @@ export class ShardModel implements StateView, EffectSink {
   }
   get leases(): number {
     return this.#leases.size;
+  }
+  leasesOf(creator: string): number {
+    const owners = Array.from(this.#leases.values(), ({ owner }) => creatorOf(owner));
+    return owners.filter((one) => one.creator === creator).length;
   }
 
   owns(key: string): boolean {

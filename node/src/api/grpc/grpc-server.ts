@@ -161,6 +161,7 @@ export class GrpcServer {
     this.#listener = new Listener(setup, {
       headerNames,
       frames: service.scheduler.frames,
+      connections: service.connections,
       // As with etcd: clients send a share of their calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
@@ -232,6 +233,7 @@ export class GrpcServer {
     const call = new NodeCall(this.#shared, { headers, origin, client: messages, isStream });
     const { identity, rejection } = identify(method, call);
     origin.connection.isAuthenticated ||= identity !== null;
+    if (identity !== null) call.service.connections.identified(origin.socket, identity);
     messages.owner = identity;
     call.owner = identity;
     if (!this.#open.open(messages, headers)) return false;

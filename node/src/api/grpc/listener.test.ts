@@ -74,3 +74,24 @@ test("who connects and says nothing is cut off", { timeout: 60_000 }, async () =
   await once(socket, "connect");
   await once(socket.resume(), "close");
 });
+
+test("at the limit of connections, a client gets in and an open watch stays", async () => {
+  await using server = await listen("--limits.connectionsMax=2");
+  const call = async (method: string) => {
+    const session = connect(`https://127.0.0.1:${server.port}`, { ca: ca.cert, ...certificate });
+    const path = `/etcdserverpb.${method}`;
+    const headers = { ":path": path, ":method": "POST", "content-type": "application/grpc" };
+    const stream = session.on("error", () => undefined).request(headers);
+    if (method.startsWith("Auth")) await once(stream.end(Buffer.alloc(5)).resume(), "close");
+    else await new Promise((resolve) => session.once("connect", () => session.ping(resolve)));
+    return { session, stream, closed: new Promise((resolve) => session.once("close", resolve)) };
+  };
+  const watcher = await call("Watch/Watch");
+  const idle = await call("Auth/AuthStatus");
+  const strangers = [0, 1, 2].map(() => connectPlain(server.port, "127.0.0.1").resume());
+  await Promise.race(strangers.map((socket) => once(socket, "close")));
+  const next = await call("Auth/AuthStatus");
+  await idle.closed;
+  assert.equal(watcher.stream.closed, false);
+  for (const one of [...strangers, watcher.session, next.session]) one.destroy();
+});

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../../config/index.ts";
-import type { ClientCertificate, TaskQueue } from "../../service/index.ts";
+import type { ClientCertificate, Service, TaskQueue } from "../../service/index.ts";
 import {
   acceptPlaintext,
   type CertificateSource,
@@ -37,6 +37,7 @@ export interface ListenerSetup {
 
 /** The connection that a request came on. */
 export interface Origin {
+  readonly socket: Socket;
   readonly peer: { readonly remoteAddress: string | undefined };
   readonly certificate: ClientCertificate | null;
   readonly connection: Pick<Connection, "drain" | "isAuthenticated">;
@@ -45,12 +46,13 @@ export interface Origin {
 interface Handler {
   readonly headerNames: ReadonlySet<string>;
   readonly frames: TaskQueue;
+  readonly connections: Service["connections"];
   acceptsConnections(): boolean;
   handle(stream: ServerStream, origin: Origin): StreamListener | null;
   handleHttp1(exchange: Exchange, origin: Origin): StreamListener;
 }
 
-type AnyConnection = Pick<Connection, "drain" | "tick" | "isAuthenticated">;
+type AnyConnection = Pick<Connection, "drain" | "tick" | "isAuthenticated" | "isBusy">;
 
 /** The first two bytes of HTTP/1.1's methods. HTTP/2 begins with `PRI`. */
 const HTTP1_START = /^(GE|HE|PO|PU|PA|DE|OP)/;
@@ -91,7 +93,7 @@ export class Listener {
   readonly #server: Server;
   /** Includes those whose TLS handshake isn't over. */
   readonly #sockets = new Set<Socket>();
-  readonly #connections = new Set<AnyConnection>();
+  readonly #connections = new Map<AnyConnection, Socket>();
   /** Connections whose clients haven't sent anything yet. */
   readonly #silent = new Set<Socket>();
   readonly #http1: Http1Server;
@@ -104,8 +106,11 @@ export class Listener {
     this.#http1 = new Http1Server(limits.headerBytesMax);
     this.#frameQueue = new FrameQueue(handler.frames);
     this.#server = certificate === null ? createServer() : createSecureServer(setup, certificate);
-    this.#server.maxConnections = limits.connectionsMax;
     this.#server.on("connection", (socket) => this.#accept(socket));
+    handler.connections.limit(this.#server, () => {
+      const busy = [...this.#connections].filter(([{ isBusy }]) => isBusy);
+      return new Set(busy.map(([, socket]) => socket));
+    });
     const usable = certificate === null ? "connection" : "secureConnection";
     this.#server.on(usable, (socket: Socket) => this.#serve(socket));
   }
@@ -115,7 +120,7 @@ export class Listener {
     this.#server.listen({ host, port });
     await once(this.#server, "listening");
     const ticks = setInterval(() => {
-      for (const connection of this.#connections) connection.tick(TICK_MS);
+      for (const connection of this.#connections.keys()) connection.tick(TICK_MS);
     }, TICK_MS);
     this.#server.once("close", () => clearInterval(ticks));
     const address = this.#server.address();
@@ -128,7 +133,7 @@ export class Listener {
     const closed = once(this.#server, "close");
     this.#server.close();
     for (const socket of this.#silent) socket.destroy();
-    for (const connection of this.#connections) connection.drain();
+    for (const connection of this.#connections.keys()) connection.drain();
     const cut = setTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
     }, this.#setup.timeouts.shutdownGraceMs);
@@ -182,11 +187,12 @@ export class Listener {
       ? this.#http1.serve(socket, { ...setup, handle: (one) => handler.handleHttp1(one, origin) })
       : serveHttp2(socket, { ...setup, handle: (one) => handler.handle(one, origin) });
     const origin: Origin = {
+      socket,
       peer: { remoteAddress: socket.remoteAddress },
       certificate: certificateOf(socket, certificate),
       connection,
     };
-    this.#connections.add(connection);
+    this.#connections.set(connection, socket);
     socket.once("close", () => this.#connections.delete(connection));
   }
 }

@@ -23,10 +23,11 @@ export function admit(
   if (route === null || route.access === "public") return;
   if (lacksLength(request)) throw new ApiError("BAD_REQUEST", "Content-Length is missing");
   rejectUnsupportedHeaders(request.headers, route.headerNames);
-  const { gate, clients } = setup.service;
+  const { gate, clients, connections } = setup.service;
   const { access } = route;
   const identity = identify(setup, exchange, request.headers);
   exchange.identity = identity;
+  connections.identified(peer, identity);
   // Forbidden requests count too, or a client could send them without limit.
   exchange.client = clients.enter(identity);
   if (access !== "token") gate.authorizeVerb({ identity, peer }, access);

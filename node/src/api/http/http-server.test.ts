@@ -173,14 +173,19 @@ test("requests beyond the limit in flight are OVERLOADED; probes are not", async
   assert.deepEqual(first.statuses, [404]);
 });
 
-test("connections beyond the limit are closed at once", async () => {
-  await using on = await listen("--limits.connectionsMax=1");
-  await using first = await on.open();
-  first.send("GET /livez HTTP/1.1", HOST);
-  await first.until(1);
-  await using second = await on.open();
-  await second.untilClosed();
-  assert.equal(second.received, "");
+test("at the limit, a connection displaces an anonymous one, and no client's", async () => {
+  for (const start of [listen, listenSecurely]) {
+    await using on = await start("--limits.connectionsMax=1");
+    await using client = await on.open();
+    await client.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth).until(1);
+    await using stranger = await on.open();
+    await stranger.send("GET /livez HTTP/1.1", HOST).until(1);
+    await using next = await on.open();
+    await stranger.untilClosed();
+    await client.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth).until(2);
+    await next.send("GET /v1/kv/a HTTP/1.1", HOST, on.auth).until(1);
+    await client.untilClosed();
+  }
 });
 
 test("a draining node serves, and moves its clients to other connections", async () => {

@@ -114,6 +114,7 @@ export class ApiServer {
       reserve: (exchange, bytes) => this.#tryReserve(exchange, bytes),
     });
     const { server } = this.app;
+    setup.service.connections.limit(server, () => this.#busyConnections());
     server.on("connection", (socket: Socket) => {
       this.#arrivals.accept();
       keepWhileOpen(this.#accepted, socket);
@@ -183,8 +184,12 @@ export class ApiServer {
     await closed;
   }
 
+  #busyConnections(): ReadonlySet<Socket> {
+    return new Set(Array.from(this.#inFlight.values(), ({ socket }) => socket));
+  }
+
   #unusedConnections(): readonly Socket[] {
-    const busy = new Set(Array.from(this.#inFlight.values(), ({ socket }) => socket));
+    const busy = this.#busyConnections();
     return [...this.#sockets].filter((socket) => !busy.has(socket));
   }
 

@@ -65,7 +65,7 @@ function dispatch(view: StateView, sink: EffectSink, command: Command): CommandR
     case "deleteRange":
       return applyDeleteRange(view, sink, command);
     case "batch":
-      return applyBatch(view, sink, command.operations);
+      return applyBatch(view, sink, command);
     case "transaction":
       return applyTransaction(view, sink, command);
     case "readOnlyTransaction":
@@ -233,6 +233,7 @@ export function readsRange(command: Command): boolean {
  */
 export function readsValue(command: Command): boolean {
   return (
+    "growthMax" in command ||
     (command.type === "idempotent" && readsValue(command.command)) ||
     (command.type === "shard" && ["copy", "purge"].includes(command.step.type)) ||
     (command.type === "transaction" && keepsValue(command))

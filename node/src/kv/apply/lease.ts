@@ -86,13 +86,41 @@ export function applyCheckpoint(
 
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
+/**
+ * Leases that a creator can have for each free one. One alone gets four fifths of all leases, two
+ * get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
+ */
+const LEASES_PER_FREE_LEASE = 4;
+/** Starts an owner that names a creator. The prefixes that start other owners are Latin-1. */
+const CREATOR_MARK = "\u2401";
+const CREATOR_CHARS = 12;
+
+/** @param creator a hash of the client's identity, with at least 12 characters */
+export function withCreator(creator: string, description: string): string {
+  return `${CREATOR_MARK}${creator.slice(0, CREATOR_CHARS)}${description}`;
+}
+
+/** Splits the result of `withCreator`. Imported leases and guests have no creator. */
+export function creatorOf(owner: string): {
+  readonly creator: string | null;
+  readonly description: string;
+} {
+  if (!owner.startsWith(CREATOR_MARK)) return { creator: null, description: owner };
+  const end = CREATOR_MARK.length + CREATOR_CHARS;
+  return { creator: owner.slice(CREATOR_MARK.length, end), description: owner.slice(end) };
+}
+
 export function applyGrant(
   view: StateView,
   sink: EffectSink,
   { lease, ttlMs, owner, leasesMax }: Grant,
 ): CommandResult {
   if (view.lease(lease) !== undefined) return failed(view, "LEASE_EXISTS");
-  if (view.leases >= leasesMax) return failed(view, "TOO_MANY_LEASES");
+  const { creator } = creatorOf(owner);
+  const own = creator === null ? 0 : view.leasesOf(creator);
+  if (own >= LEASES_PER_FREE_LEASE * (leasesMax - view.leases)) {
+    return failed(view, "TOO_MANY_LEASES");
+  }
   sink.grantLease(lease, { ttlMs, owner, grantedAt: view.index, idleSinceMs: null });
   return { type: "granted", revision: view.revision, lease };
 }

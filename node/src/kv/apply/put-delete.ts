@@ -8,10 +8,12 @@ import type {
   DeleteOperation,
   KeySpan,
   KvRecord,
+  LimitedGrowth,
   PutOperation,
   RecordMetadata,
   Revision,
 } from "../types.ts";
+import { growsTooMuch } from "./growth.ts";
 import { leaseAfter, leaseRejection } from "./lease.ts";
 import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
@@ -21,7 +23,7 @@ const FIRST_VERSION = 1;
 export function applyPut(
   view: StateView,
   sink: EffectSink,
-  command: PutOperation & { readonly condition: Condition },
+  command: Extract<Command, { readonly type: "put" }>,
 ): CommandResult {
   const previous = view.get(command.key);
   if (!isMet(command.condition, previous)) {
@@ -30,6 +32,7 @@ export function applyPut(
   if (!isSealedForNow(view.settings, command.value)) return failed(view, "SEALING_KEY_REPLACED");
   const rejection = command.lease === undefined ? null : leaseRejection(view, [command]);
   if (rejection !== null) return failed(view, rejection);
+  if (growsTooMuch(view, command, [command])) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
   sink.put(command.key, recordAfter(command, revision, previous), previous);
   const result = { type: "put", revision, created: previous === undefined } as const;
@@ -82,11 +85,13 @@ export function deleteSpan(
 export function applyBatch(
   view: StateView,
   sink: EffectSink,
-  operations: readonly (PutOperation | DeleteOperation)[],
+  batch: { readonly operations: readonly (PutOperation | DeleteOperation)[] } & LimitedGrowth,
 ): Extract<CommandResult, { readonly type: "batch" | "failed" }> {
+  const { operations } = batch;
   if (hasDuplicateKey(operations)) return failed(view, "DUPLICATE_KEY");
   const rejection = putsRejection(view, operations);
   if (rejection !== null) return failed(view, rejection);
+  if (growsTooMuch(view, batch, operations)) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
   let puts = 0;
   let deletes = 0;

@@ -34,6 +34,8 @@ export interface StateView extends LeaseView, ReencryptionView {
   lease(id: bigint): StoredLease | undefined;
   /** How many leases there are. */
   readonly leases: number;
+  /** How many of them have this creator (`creatorOf`). */
+  leasesOf(creator: string): number;
   /** Keys that have the lease, in order, as they were when the iteration began. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
   /** The number of the idempotency record with this mark, or null. */

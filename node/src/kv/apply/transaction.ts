@@ -21,6 +21,7 @@ import type {
   TransactionPut,
 } from "../types.ts";
 import { WriteSet } from "../write-set.ts";
+import { growsTooMuch } from "./growth.ts";
 import { deleteSpan, putsRejection, recordAfter } from "./put-delete.ts";
 import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
@@ -40,6 +41,7 @@ export function applyTransaction(
   if (typeof succeeded === "string") return failed(view, succeeded);
   const rejection = putsRejection(view, plan.writes);
   if (rejection !== null) return failed(view, rejection);
+  if (growsTooMuch(view, command, plan.writes)) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
   let changes = 0;
   for (const write of plan.writes) {

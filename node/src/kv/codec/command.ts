@@ -13,7 +13,16 @@
  * NewerVersionError means that the command is intact but needs a newer version.
  */
 
-import { ByteReader, ByteWriter, DecodeError, type Format } from "../../codec/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  bytes,
+  DecodeError,
+  type Format,
+  list,
+  struct,
+  u64,
+} from "../../codec/index.ts";
 import { archiveStepFormat } from "../archive.ts";
 import {
   checkFeatureVersion,
@@ -26,6 +35,7 @@ import {
   type CommandHeader,
   type Condition,
   type DeleteOperation,
+  type Growth,
   type PutOperation,
   type RetryableCommand,
   type Revision,
@@ -104,7 +114,11 @@ const COMMAND_NUMBERS = {
   /** Its mark has a key. */
   keyedIdempotent: 21,
   archive: 22,
+  /** A `growthMax`, followed by the command that has it. */
+  limitedGrowth: 23,
 } as const;
+
+const growthFormat = list(struct<Growth>({ prefix: bytes, keys: u64, bytes: u64 }));
 
 const RETRYABLE_TYPES: ReadonlySet<Command["type"]> = new Set<RetryableCommand["type"]>([
   "put",
@@ -123,6 +137,7 @@ export function isRetryableCommand(command: Command): command is RetryableComman
 }
 
 export function numberOf(command: Command | PutOperation | DeleteOperation): number {
+  if ("growthMax" in command) return COMMAND_NUMBERS.limitedGrowth;
   if (command.type === "idempotent" && command.mark.key !== undefined) {
     return COMMAND_NUMBERS.keyedIdempotent;
   }
@@ -185,7 +200,7 @@ export function encodeCommand(header: CommandHeader, command: Command): Uint8Arr
   assertWithin(header.origin, ORIGIN_MAX, "origin");
   assertWithin(header.sequence, Number.MAX_SAFE_INTEGER, "sequence");
   assertWithin(header.timestampMs, Number.MAX_SAFE_INTEGER, "timestampMs");
-  const writer = new ByteWriter(HEADER_BYTES + bodyBytes(command), "pooled");
+  const writer = new ByteWriter(HEADER_BYTES + commandBytes(command), "pooled");
   writer.u8(neededFeatureVersion(command)).u8(numberOf(command));
   writer.u64(header.origin).u64(header.sequence).u64(header.timestampMs);
   writeBody(writer, command);
@@ -258,7 +273,8 @@ function operationBytes(operation: PutOperation | DeleteOperation): number {
   return 5 + operation.key.length + (operation.type === "put" ? 12 + operation.value.length : 0);
 }
 
-function bodyBytes(command: Command): number {
+/** Estimates the encoded size of a command without its header. */
+export function commandBytes(command: Command): number {
   switch (command.type) {
     case "put":
     case "delete":
@@ -284,7 +300,7 @@ function bodyBytes(command: Command): number {
     case "expireLease":
       return 24;
     case "idempotent":
-      return MARK_BYTES + 5 + (command.mark.key?.length ?? 0) + bodyBytes(command.command);
+      return MARK_BYTES + 5 + (command.mark.key?.length ?? 0) + commandBytes(command.command);
     case "reject":
       return 1;
     case "changeSettings":
@@ -301,6 +317,16 @@ function bodyBytes(command: Command): number {
 }
 
 function writeBody(writer: ByteWriter, command: Command): void {
+  if (!("growthMax" in command)) {
+    writeFields(writer, command);
+    return;
+  }
+  const { growthMax = [], ...unlimited } = command;
+  growthFormat.write(writer, growthMax);
+  commandFormat.write(writer, unlimited);
+}
+
+function writeFields(writer: ByteWriter, command: Command): void {
   switch (command.type) {
     case "put":
       writeKey(writer, command.key);
@@ -457,6 +483,8 @@ function readBody(reader: ByteReader, number: number): Command {
       return { type: "archive", step: archiveStepFormat.read(reader) };
     case COMMAND_NUMBERS.shard:
       return { type: "shard", step: shardStepFormat.read(reader) };
+    case COMMAND_NUMBERS.limitedGrowth:
+      return readLimitedGrowth(reader);
     default:
       throw new DecodeError(`unknown command type ${number}`);
   }
@@ -471,6 +499,19 @@ function readIdempotent(reader: ByteReader, hasKey: boolean): Command {
     number === idempotent || number === keyedIdempotent ? null : readBody(reader, number);
   if (command !== null && isRetryableCommand(command)) return { type: "idempotent", mark, command };
   throw new DecodeError(`command ${number} can't have an idempotency mark`);
+}
+
+function readLimitedGrowth(reader: ByteReader): Command {
+  const growthMax = growthFormat.read(reader);
+  const number = reader.u8();
+  const { put, leasedPut, batch, transaction } = COMMAND_NUMBERS;
+  // Checked first, because nested commands would use up the stack.
+  const canGrow = [put, leasedPut, batch, transaction].some((one) => one === number);
+  const command = canGrow ? readBody(reader, number) : null;
+  if (command?.type === "put" || command?.type === "batch" || command?.type === "transaction") {
+    return { ...command, growthMax };
+  }
+  throw new DecodeError(`command ${number} can't have a growth limit`);
 }
 
 function readKey(reader: ByteReader): Uint8Array {

@@ -16,6 +16,8 @@ const FORMAT_VERSION = 1;
 /** Of an id, and of a fingerprint. */
 const PART_BYTES = 16;
 export const MARK_BYTES: number = 2 * PART_BYTES;
+/** An ID starts with this many bytes of a hash of its client. */
+export const ID_CLIENT_BYTES = 2;
 const RECORD_BYTES = MARK_BYTES + 33;
 const HAS_KEY = 0x80;
 /** A record keeps only this many bytes of its key. */

@@ -2,6 +2,7 @@
  * An in-memory hash table of the IDs of idempotency records. Without it, every idempotent write
  * would need a disk lookup, and every ID its own row.
  */
+import { ID_CLIENT_BYTES } from "../../kv/index.ts";
 import { keyedHash, randomHashSecret } from "./keyed-hash.ts";
 
 const ID_BYTES = 16;
@@ -29,9 +30,17 @@ function tableOf(capacity: number): Table {
   };
 }
 
+function clientAt(ids: Uint8Array, start: number): number {
+  let client = 0;
+  for (let at = start; at < start + ID_CLIENT_BYTES; at += 1)
+    client = 256 * client + (ids[at] ?? 0);
+  return client;
+}
+
 export class IdempotencyIndex {
   readonly #secret = randomHashSecret();
   readonly #capacityMax: number;
+  readonly #sizesByClient = new Map<number, number>();
   #table: Table;
   #first: number;
   #next: number;
@@ -63,6 +72,17 @@ export class IdempotencyIndex {
     return this.#table.timesMs[this.#first % this.#table.capacity] ?? Number.NaN;
   }
 
+  /** The number of records whose client is that of this ID. */
+  sizeOfClient(id: Uint8Array): number {
+    return this.#sizesByClient.get(clientAt(id, 0)) ?? 0;
+  }
+
+  /** The number of records whose client is that of the oldest one. There must be one. */
+  get sizeOfOldestClient(): number {
+    const { capacity, ids } = this.#table;
+    return this.#sizesByClient.get(clientAt(ids, (this.#first % capacity) * ID_BYTES)) ?? 0;
+  }
+
   /** The number of the record with this id; null: there is none. */
   find(id: Uint8Array): number | null {
     const { capacity, latest, earlier } = this.#table;
@@ -81,6 +101,7 @@ export class IdempotencyIndex {
   add(id: Uint8Array, atMs: number): void {
     if (this.size === this.#table.capacity) this.#grow();
     this.#put(id, atMs);
+    this.#count(clientAt(id, 0), 1);
   }
 
   /** Forgets the oldest record. */
@@ -96,6 +117,11 @@ export class IdempotencyIndex {
       earlier[at - 1] = 0;
     }
     this.#first += 1;
+    this.#count(clientAt(ids, slot * ID_BYTES), -1);
+  }
+
+  #count(client: number, change: 1 | -1): void {
+    this.#sizesByClient.set(client, (this.#sizesByClient.get(client) ?? 0) + change);
   }
 
   #put(id: Uint8Array, atMs: number): void {

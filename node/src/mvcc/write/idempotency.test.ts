@@ -174,3 +174,24 @@ test("neither a copy nor the first write after a quiet hour reads or forgets tho
   assert.deepEqual(applyAt(state, write(kept, 9000)), [repeated(4001, kept)]);
   assert.notDeepEqual(applyAt(state, write(forgotten, 9000)), [repeated(4001, forgotten)]);
 });
+
+test("one client's flood doesn't push out the records of a client that has few", () => {
+  const engine = new MemoryEngine();
+  const idempotency = { recordsMax: 256, recordMsMax: 1000, shareRecords: 32 };
+  const write = (name: string): Timed => now(once(name, put("a", "1")));
+  const quiet = Array.from({ length: 32 }, (_, at) => write(`quiet ${at}`));
+  let state = StateMachine.open(engine, { ...options, idempotency });
+  const results = applyAt(state, ...quiet);
+  for (let at = 0; at < 1000; at += 1) {
+    if (at === 500) state = StateMachine.open(engine, { ...options, idempotency });
+    applyAt(state, write(`flood ${at}`));
+  }
+  const numbers = applyAt(state, ...quiet).map((result) => Object(result).record);
+  const reader = readerOf(engine);
+  assert.deepEqual(
+    numbers.map((number) => reader.idempotencyRecord(number)?.result),
+    results,
+  );
+  const [oldest, latest] = applyAt(state, write("flood 0"), write("flood 999"));
+  assert.deepEqual([Object(oldest).type, Object(latest).type], ["put", "repeated"]);
+});

@@ -10,7 +10,12 @@ import {
   readerOf,
   remove,
 } from "../../../testing/mvcc/state.ts";
-import { type Command, deletionBytesMax, LEASE_KEY_BYTES_MAX } from "../../kv/index.ts";
+import {
+  type Command,
+  deletionBytesMax,
+  LEASE_KEY_BYTES_MAX,
+  withCreator,
+} from "../../kv/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { StateMachine } from "../state-machine.ts";
 
@@ -138,4 +143,16 @@ test("a lease takes no more keys than can be deleted at once", () => {
   );
   assert.equal(state.summary.revision, revision + 1);
   assert.deepEqual(resultOf(state, revoke), { type: "deleted", revision: revision + 2, count });
+});
+
+test("a replica that restarts still knows how many leases each creator has", () => {
+  const { engine, state } = open();
+  const grantBy = (creator: string, lease: bigint): Command => ({
+    ...grant,
+    ...{ lease, leasesMax: 5, owner: withCreator(creator.repeat(12), `address ${lease}`) },
+  });
+  applyAll(state, ...[1n, 2n, 3n, 4n].map((lease) => grantBy("a", lease)));
+  const reopened = StateMachine.open(engine);
+  assert.partialDeepStrictEqual(resultOf(reopened, grantBy("a", 5n)), { code: "TOO_MANY_LEASES" });
+  assert.partialDeepStrictEqual(resultOf(reopened, grantBy("b", 5n)), { type: "granted" });
 });

@@ -251,6 +251,10 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#leases.size;
   }
 
+  leasesOf(creator: string): number {
+    return this.#leases.sizeOf(creator);
+  }
+
   /** As `range`: sees what is written. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }> {
     return this.#leases.keysOf(id, this.#rangeRowsMax);

@@ -2,14 +2,19 @@
  * Stores and expires idempotency records while commands are applied (compare the client sessions of
  * the Raft thesis, §6.3). All members must agree on whether a write is a duplicate, so expiry
  * depends only on the commands and on their leaders' timestamps.
+ *
+ * Records form a queue. So that a flood doesn't push the records of other clients out of it, these
+ * go to its end again, as in the second-chance algorithm for page replacement.
  */
 import {
   type CommandResult,
   decodeRecordBlock,
+  decodeRecordInBlock,
   encodeIdempotencyRecord,
   encodeRecordBlock,
   firstRecordAt,
   type IdempotencyMark,
+  type IdempotencyRecord,
   RECORDS_PER_BLOCK,
   recordBlockKey,
   recordBlockRange,
@@ -30,11 +35,18 @@ export interface IdempotencyLimits {
   readonly recordMsMax: number;
   /** Beyond this number, the oldest record expires early. Each takes 32 bytes of memory. */
   readonly recordsMax: number;
+  /**
+   * A client with up to this many records doesn't lose them early to clients that have more. It's
+   * also the number of slots that those leave free. `recordsMax` must exceed it by more than a
+   * batch holds. Left out: all clients are treated alike.
+   */
+  readonly shareRecords?: number;
 }
 
 export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
   recordMsMax: 60 * 60 * 1000,
   recordsMax: 2 ** 19,
+  shareRecords: 2 ** 16,
 };
 
 /**
@@ -49,6 +61,7 @@ const BLOCKS_READ = 256;
 const NO_RECORDS: IdempotencyStats = { clockMs: 0, first: 0, next: 0 };
 
 export class PendingIdempotency {
+  readonly #engine: Engine;
   readonly #batch: EngineBatch;
   readonly #limits: IdempotencyLimits;
   readonly #index: IdempotencyIndex;
@@ -59,6 +72,7 @@ export class PendingIdempotency {
   #hasNews = false;
 
   constructor(engine: Engine, batch: EngineBatch, limits: IdempotencyLimits) {
+    this.#engine = engine;
     this.#batch = batch;
     this.#limits = limits;
     const [row] = engine.getMany([IDEMPOTENCY_KEY]);
@@ -82,10 +96,14 @@ export class PendingIdempotency {
     timestampMs: number,
   ): Uint8Array {
     this.#clockMs = Math.max(this.#clockMs, timestampMs);
-    this.#forgetOldest();
+    this.#forgetOldest(mark);
     const atMs = Math.min(this.#clockMs, mark.atMs ?? this.#clockMs);
-    this.#index.add(mark.id, atMs);
-    const record = encodeIdempotencyRecord({ ...mark, atMs, result });
+    return this.#append({ ...mark, atMs, result });
+  }
+
+  #append(added: IdempotencyRecord): Uint8Array {
+    this.#index.add(added.id, added.atMs);
+    const record = encodeIdempotencyRecord(added);
     this.#block.push(record);
     this.#hasNews = true;
     if (this.#block.length === RECORDS_PER_BLOCK) {
@@ -112,16 +130,35 @@ export class PendingIdempotency {
   }
 
   /** Expires old records, and at least one if the index is full. */
-  #forgetOldest(): void {
+  #forgetOldest({ id }: IdempotencyMark): void {
     const index = this.#index;
-    const { recordsMax, recordMsMax } = this.#limits;
+    const { recordsMax, recordMsMax, shareRecords = 0 } = this.#limits;
+    const sizeMax = index.sizeOfClient(id) > shareRecords ? recordsMax - shareRecords : recordsMax;
     for (let count = 0; count < EXPIRED_PER_WRITE_MAX && index.size > 0; count += 1) {
-      if (index.size < recordsMax && this.#clockMs - index.oldestMs <= recordMsMax) return;
+      const isExpired = this.#clockMs - index.oldestMs > recordMsMax;
+      if (index.size < sizeMax && !isExpired) return;
+      const isKept =
+        !isExpired && index.size < recordsMax && index.sizeOfOldestClient <= shareRecords;
+      const kept = isKept ? this.#readOldest() : null;
       index.drop();
       // The block before has no other record any more.
       if (index.first % RECORDS_PER_BLOCK === 0)
         this.#batch.delete(recordBlockKey(index.first - 1));
+      if (kept !== null) this.#append(kept);
     }
+  }
+
+  /** @throws StorageError CORRUPT */
+  #readOldest(): IdempotencyRecord {
+    const { first } = this.#index;
+    const { path } = this.#engine;
+    const key = recordBlockKey(first);
+    const [row] = this.#engine.getMany([key]);
+    const decode = (block: Uint8Array): IdempotencyRecord | undefined =>
+      decodeRecordInBlock(block, first % RECORDS_PER_BLOCK);
+    const record = row === undefined ? undefined : decodeRow({ path, key }, row, decode);
+    if (record === undefined) throw corrupt(path, `idempotency record ${first} is missing`);
+    return record;
   }
 }
 

@@ -3,6 +3,7 @@
  * keys. Every change of a key's lease must go through `move`.
  */
 import {
+  creatorOf,
   currentKey,
   decodeLease,
   decodeRecord,
@@ -28,7 +29,7 @@ import { decodeRow } from "../errors.ts";
 const HAS_LEASE = Uint8Array.of(1);
 const NO_ROW = new Uint8Array(0);
 /** Rows that are read at a time to count leases. */
-const COUNTED_ROWS_MAX = 4096;
+const COUNTED_ROWS_MAX = 1024;
 
 export class PendingLeases {
   readonly #engine: Engine;
@@ -36,18 +37,24 @@ export class PendingLeases {
   /** Leases that were read or changed since `forget`; undefined: there is none. */
   #known = new Map<bigint, StoredLease | undefined>();
   readonly #changed = new Set<bigint>();
-  #size: number;
+  #size = 0;
+  readonly #sizesByCreator = new Map<string, number>();
   #changes: LeaseChange[] = [];
 
   constructor(engine: Engine, batch: EngineBatch) {
     this.#engine = engine;
     this.#batch = batch;
-    this.#size = countLeases(engine);
+    this.#countStored();
   }
 
   /** How many leases there are. */
   get size(): number {
     return this.#size;
+  }
+
+  /** How many leases have this creator. */
+  sizeOf(creator: string): number {
+    return this.#sizesByCreator.get(creator) ?? 0;
   }
 
   get(id: bigint): StoredLease | undefined {
@@ -87,7 +94,8 @@ export class PendingLeases {
     const existing = this.get(id);
     const lease = { keyBytes: 0, ...existing, ...granted };
     this.#set(id, lease);
-    if (existing === undefined) this.#size += 1;
+    if (existing !== undefined) this.#countLease(existing, -1);
+    this.#countLease(lease, 1);
     const { ttlMs, grantedAt } = lease;
     this.#changes.push({ type: "granted", lease: id, ttlMs, grantedAt });
     return Buffer.concat([leaseKey(id), encodeLease(lease)]);
@@ -101,10 +109,11 @@ export class PendingLeases {
   }
 
   end(id: bigint, why: LeaseEnd): void {
-    const { keyBytes } = this.#existing(id);
+    const lease = this.#existing(id);
+    const { keyBytes } = lease;
     if (keyBytes !== 0) throw new Error(`lease ${id} ends with ${keyBytes} bytes of keys`);
     this.#set(id, undefined);
-    this.#size -= 1;
+    this.#countLease(lease, -1);
     this.#changes.push({ type: why, lease: id });
   }
 
@@ -143,6 +152,33 @@ export class PendingLeases {
     return changes;
   }
 
+  /** The counts aren't stored, because the number of leases is limited. */
+  #countStored(): void {
+    const { path } = this.#engine;
+    const rows = this.#engine.iterate(tagRange(TAG_LEASE));
+    try {
+      for (
+        let all = rows.next(COUNTED_ROWS_MAX);
+        all.length > 0;
+        all = rows.next(COUNTED_ROWS_MAX)
+      ) {
+        for (const { key, value } of all)
+          this.#countLease(decodeRow({ path, key }, value, decodeLease), 1);
+      }
+    } finally {
+      rows.close();
+    }
+  }
+
+  #countLease({ owner }: StoredLease, change: 1 | -1): void {
+    this.#size += change;
+    const { creator } = creatorOf(owner);
+    if (creator === null) return;
+    const size = this.sizeOf(creator) + change;
+    if (size === 0) this.#sizesByCreator.delete(creator);
+    else this.#sizesByCreator.set(creator, size);
+  }
+
   #count(id: bigint, bytes: number): void {
     const lease = this.#existing(id);
     this.#set(id, { ...lease, keyBytes: lease.keyBytes + bytes });
@@ -157,17 +193,5 @@ export class PendingLeases {
   #set(id: bigint, lease: StoredLease | undefined): void {
     this.#known.set(id, lease);
     this.#changed.add(id);
-  }
-}
-
-/** The count isn't stored, because the number of leases is limited. */
-function countLeases(engine: Engine): number {
-  const rows = engine.iterate({ ...tagRange(TAG_LEASE), values: false });
-  try {
-    let count = 0;
-    for (let found = -1; found !== 0; count += found) found = rows.next(COUNTED_ROWS_MAX).length;
-    return count;
-  } finally {
-    rows.close();
   }
 }

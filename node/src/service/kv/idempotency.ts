@@ -9,14 +9,18 @@ import {
   type Command,
   type CommandFailure,
   type CommandResult,
+  commandBytes,
+  ID_CLIENT_BYTES,
   type IdempotencyRecord,
   isRetryableCommand,
 } from "../../kv/index.ts";
 import type { ReplicaPort } from "../../replica/index.ts";
-import { ApiError } from "../api-error.ts";
+import { ApiError, codeOf, toApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import type { Caller, IdempotentRequest } from "../gate.ts";
-import type { Proposal, Quotas } from "../limits/quotas.ts";
+import { ClientWindows } from "../limits/client-windows.ts";
+import { clientKey } from "../limits/clients.ts";
+import type { Hold, Proposal, Quotas } from "../limits/quotas.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";
 
@@ -27,19 +31,53 @@ export interface Proposed {
 }
 
 const ID_BYTES = 16;
+/** How often a write is proposed while others keep changing the space that it counts on. */
+const ATTEMPTS_MAX = 16;
+/** A client's part of the leader's queue for each node, so that it can't fill it through five. */
+const QUEUE_PARTS = 6;
+/** Keeps the number of one client's proposals below `replica.proposalsMax`. */
+const PROPOSAL_OVERHEAD_BYTES = 2048;
+
+export interface WriterPorts {
+  readonly sealer: Sealer;
+  readonly tasks: TaskQueue;
+  readonly quotas: Quotas;
+  /** The size of the queues that all writes pass through. */
+  readonly queueBytes: number;
+}
+
+/** The start of each identity's IDs. The state machine counts each client's records by it. */
+const idStarts = new WeakMap<Identity, Buffer>();
+
+function idStartOf(identity: Identity): Buffer {
+  const known = idStarts.get(identity);
+  if (known !== undefined) return known;
+  const start = hash("sha256", clientKey(identity), "buffer").subarray(0, ID_CLIENT_BYTES);
+  idStarts.set(identity, start);
+  return start;
+}
 
 function idOf(identity: Identity | null, { key }: IdempotentRequest): Buffer {
   const name = JSON.stringify([identity?.issuer, identity?.subject, key]);
-  return hash("sha256", name, "buffer").subarray(0, ID_BYTES);
+  const id = hash("sha256", name, "buffer").subarray(0, ID_BYTES);
+  if (identity !== null) id.set(idStartOf(identity));
+  return id;
 }
 
-/** Proposes clients' commands, with quotas and idempotency keys. */
+/** Proposes clients' commands, with quotas, idempotency keys and a share of the queues. */
 export class IdempotentWriter {
   readonly #sealer: Sealer;
   readonly #tasks: TaskQueue;
   readonly #quotas: Quotas;
+  readonly #windows: ClientWindows;
 
-  constructor(sealer: Sealer, tasks: TaskQueue, quotas: Quotas) {
+  constructor({ sealer, tasks, quotas, queueBytes }: WriterPorts) {
+    this.#windows = new ClientWindows({
+      name: "writes",
+      windowSize: queueBytes / QUEUE_PARTS,
+      overheadSize: PROPOSAL_OVERHEAD_BYTES,
+      waitingSizeMax: queueBytes,
+    });
     this.#sealer = sealer;
     this.#tasks = tasks;
     this.#quotas = quotas;
@@ -47,7 +85,8 @@ export class IdempotentWriter {
 
   /**
    * Proposes a command, unless it exceeds a quota or an earlier attempt already has a result.
-   * @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, or ReplicaError
+   * @throws ApiError IDEMPOTENCY_KEY_REUSED, QUOTA_EXCEEDED, OVERLOADED, DEADLINE_EXCEEDED, or
+   * ReplicaError
    */
   propose(replica: ReplicaPort, caller: Caller, command: Proposal): Promise<Proposed> {
     return this.#quotas.isEmpty
@@ -60,23 +99,44 @@ export class IdempotentWriter {
     caller: Caller,
     command: Proposal,
   ): Promise<Proposed> {
-    let release = (): void => undefined;
-    try {
-      release = await this.#quotas.hold(replica, command);
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      const result = await this.reject(replica, caller, "QUOTA_EXCEEDED");
-      if (result === null) throw error;
-      return { result, isRepeated: true };
-    }
-    try {
-      return await this.#propose(replica, caller, command);
-    } finally {
-      release();
+    const endsAtMs = performance.now() + caller.deadlineMs;
+    const timed = (): Caller => ({
+      ...caller,
+      deadlineMs: Math.max(1, endsAtMs - performance.now()),
+    });
+    for (let attempts = 1; ; attempts += 1) {
+      let hold: Hold;
+      try {
+        hold = await this.#quotas.hold(replica, command, timed().deadlineMs);
+      } catch (error) {
+        if (codeOf(error) !== "QUOTA_EXCEEDED") throw error;
+        const result = await this.reject(replica, timed(), "QUOTA_EXCEEDED");
+        if (result === null) throw error;
+        return { result, isRepeated: true };
+      }
+      const { growthMax, release } = hold;
+      const limited = growthMax === undefined ? command : { ...command, growthMax };
+      const proposed = await this.#propose(replica, timed(), limited).catch((error: unknown) => {
+        release(toApiError(error, true).extras.outcome === "unknown" ? "unknown" : "rejected");
+        throw error;
+      });
+      const { result, isRepeated } = proposed;
+      release(result.type === "failed" ? "rejected" : "applied");
+      // Another write has changed what this one replaces. A transaction must be planned again.
+      const isOutdated = result.type === "failed" && result.code === "CONFLICT" && !isRepeated;
+      if (!isOutdated || growthMax === undefined || command.type === "transaction") return proposed;
+      if (attempts >= ATTEMPTS_MAX || performance.now() >= endsAtMs) return proposed;
     }
   }
 
-  async #propose(
+  #propose(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
+    const { identity, deadlineMs } = caller;
+    return this.#windows.run({ identity, size: commandBytes(command), deadlineMs }, (leftMs) =>
+      this.#proposeNow(replica, { ...caller, deadlineMs: leftMs }, command),
+    );
+  }
+
+  async #proposeNow(
     replica: ReplicaPort,
     { identity, idempotency, deadlineMs }: Caller,
     command: Command,

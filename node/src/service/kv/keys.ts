@@ -12,6 +12,7 @@ import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
 import type { LeaseUse } from "../lease/rights.ts";
+import type { Proposal } from "../limits/quotas.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
@@ -139,9 +140,10 @@ export class Keys {
     checkSizes(write, this.#limits);
     const span = isAtomic ? undefined : "splitWrite";
     const replica = this.#gate.authorize(caller, permissionsFor(write), span);
+    const proposal = !isAtomic && this.#gate.isSharded ? { ...write, isSplit: true } : write;
     const leases = leasesOf(write);
     const repeated = leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
-    return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, write)));
+    return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, proposal)));
   }
 
   /**
@@ -265,7 +267,7 @@ export class Keys {
   }
 
   /** Encrypts and proposes a write that is already authorized. */
-  #propose(caller: Caller, replica: ReplicaPort, write: Write): Promise<Proposed> {
+  #propose(caller: Caller, replica: ReplicaPort, write: Write & Proposal): Promise<Proposed> {
     if (write.type !== "batch") {
       return this.#writer.propose(replica, caller, seal(write, this.#sealer));
     }

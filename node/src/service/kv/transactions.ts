@@ -6,7 +6,7 @@
  *
  * Only comparisons of values are optimistic, because the state machine can't decrypt. This node
  * compares, and the entry fails with CONFLICT if the values have changed by then. Such transactions
- * queue per key and back off between attempts.
+ * queue per client and key, and back off between attempts.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -30,6 +30,7 @@ import type { ReplicaPort, StaleLimit } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";
 import type { Leases } from "../lease/leases.ts";
+import { clientKey } from "../limits/clients.ts";
 import type { Proposal, Quotas } from "../limits/quotas.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { toOrder } from "../watch/changes.ts";
@@ -286,7 +287,7 @@ export class Transactions {
       authorize({ ...put, value: sealer.seal(put.key, put.value) }),
     );
     tasks.charge(performance.now() - startedMs);
-    if (!quotas.fitsWithoutReplacing(command)) return null;
+    if (!quotas.fitsEasily(command)) return null;
     return writer.propose(call.replica, timed(call), command);
   }
 
@@ -317,8 +318,11 @@ export class Transactions {
   }
 
   async #commit(call: Write): Promise<Proposed> {
+    // In a shared queue, any client that may read a key could hold up those that write it.
+    const { identity } = call.caller;
+    const client = identity === null ? "" : clientKey(identity);
     const compared = allComparisons(call.request).flatMap(({ target, range }) =>
-      target === "value" ? toOrder(range.start) : [],
+      target === "value" ? `${client.length} ${client}${toOrder(range.start)}` : [],
     );
     for (let isCurrent = false; ; isCurrent = true) {
       const { deadlineMs } = timed(call);
@@ -373,7 +377,7 @@ export class Transactions {
         isAllowed(put) ? authorize(lookUp(sealed, put)) : UNEXPECTED_PUT,
       );
     const command = toCommand(() => true);
-    const isNearQuota = !quotas.fitsWithoutReplacing(command);
+    const isNearQuota = !quotas.fitsEasily(command);
     if (isNearQuota && !isCurrent) return { type: "catchUp" };
     const dependsOnState = isNearQuota || evaluation.compared.size > 0;
     if (!(dependsOnState || mayOverflow)) return { type: "propose", command };

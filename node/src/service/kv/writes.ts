@@ -163,7 +163,7 @@ export function rejectionOf(
     case "CONFLICT":
       return new ApiError(
         "OVERLOADED",
-        "other writes kept changing the values that the transaction compares",
+        "other writes kept changing the values that this write compares or replaces",
       );
     case "KEY_NOT_FOUND":
       return new ApiError(code, "a put keeps the value or lease of a missing key");

@@ -10,7 +10,8 @@ import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
 import { rejectionOf } from "../kv/writes.ts";
-import type { Clients } from "../limits/clients.ts";
+import { ClientWindows } from "../limits/client-windows.ts";
+import { type Clients, clientKey } from "../limits/clients.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import { decodeOwner, encodeOwner } from "./owner.ts";
 import { PrefixSet } from "./prefix-set.ts";
@@ -24,6 +25,12 @@ export interface LeaseDetails {
   readonly keys: readonly Uint8Array[];
   /** The subject and address of the client that created it. Only for administrators. */
   readonly creator?: string;
+}
+
+/** The result of `Leases.renewAll`. */
+export interface Renewals {
+  readonly remainingMs: readonly (number | Error)[];
+  readonly revision: number;
 }
 
 /** JavaScript clients can take such an ID for a number. */
@@ -42,6 +49,8 @@ async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<
 const KEYS_PER_PAGE = 256;
 /** The memory of a listed key beside its bytes. */
 const KEY_OVERHEAD_BYTES = 64;
+/** One client's renewals and TTL queries in flight. One stream can send thousands at once. */
+export const QUERIES_PER_CLIENT_MAX = 4096;
 
 export interface LeasesPorts {
   readonly writer: IdempotentWriter;
@@ -59,6 +68,13 @@ export class Leases {
   readonly #clients: Clients;
   readonly #memory: MemoryBudget;
   readonly #shards: ShardAccess | undefined;
+  readonly #queries = new ClientWindows({
+    name: "renewals",
+    windowSize: QUERIES_PER_CLIENT_MAX,
+    overheadSize: 0,
+    // Each request or stream waits with one task at most, and both are limited.
+    waitingSizeMax: Number.POSITIVE_INFINITY,
+  });
 
   constructor(gate: Gate, { writer, limits, clients, memory, shards }: LeasesPorts) {
     this.#shards = shards;
@@ -123,7 +139,8 @@ export class Leases {
     const name = [caller.identity?.subject, caller.peer?.remoteAddress]
       .filter(Boolean)
       .join(" at ");
-    const owner = encodeOwner({ writable: this.#prefixes(caller, "write"), name });
+    const client = caller.identity === null ? "" : clientKey(caller.identity);
+    const owner = encodeOwner({ writable: this.#prefixes(caller, "write"), name }, client);
     const owned: Lease = { ttlMs, owner };
     const { leasesMax } = this.#limits;
     const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
@@ -132,7 +149,9 @@ export class Leases {
     if (result.type === "granted") return result.lease;
     if (result.type !== "failed") throw new Error(`granting a lease returned ${result.type}`);
     if (result.code !== "TOO_MANY_LEASES") throw rejectionOf(result.code, result.revision);
-    const detail = `the cluster has ${(await replica.summary()).leases} leases`;
+    const { leases } = await replica.summary();
+    const share = leases < leasesMax ? "this client has its share of the leases: " : "";
+    const detail = `${share}the cluster has ${leases} leases`;
     const remedy = "revoke some, give several keys one lease, or raise the limit";
     throw new ApiError(result.code, `${detail}, and limits.leasesMax is ${leasesMax}: ${remedy}`);
   }
@@ -165,12 +184,15 @@ export class Leases {
    * @returns the remaining time of each in ms, 0 if it's missing or forbidden, or the error if its
    * keys can't be checked because their shard is down; and a revision from before the renewals
    * that includes every write acknowledged before the call
-   * @throws ApiError FORBIDDEN, or ReplicaError
+   * @throws ApiError FORBIDDEN, DEADLINE_EXCEEDED, or ReplicaError
    */
-  async renewAll(
-    caller: Caller,
-    ids: readonly bigint[],
-  ): Promise<{ readonly remainingMs: readonly (number | Error)[]; readonly revision: number }> {
+  renewAll(caller: Caller, ids: readonly bigint[]): Promise<Renewals> {
+    return this.#queries.run({ ...caller, size: ids.length }, (deadlineMs) =>
+      this.#renewAll({ ...caller, deadlineMs }, ids),
+    );
+  }
+
+  async #renewAll(caller: Caller, ids: readonly bigint[]): Promise<Renewals> {
     const unchecked = new Map<bigint, Error>();
     const denied = await this.findDenied(
       caller,
@@ -332,8 +354,10 @@ export class Leases {
     return PrefixSet.of(this.#gate.prefixesOf(caller, verb));
   }
 
-  async #query(replica: ReplicaPort, query: LeaseQuery, { deadlineMs }: Caller): Promise<number> {
-    const remainingMs = await replica.timeToLive(query, deadlineMs);
+  async #query(replica: ReplicaPort, query: LeaseQuery, caller: Caller): Promise<number> {
+    const remainingMs = await this.#queries.run({ ...caller, size: 1 }, (deadlineMs) =>
+      replica.timeToLive(query, deadlineMs),
+    );
     if (remainingMs === 0) throw rejectionOf("LEASE_NOT_FOUND", 0);
     return remainingMs;
   }

@@ -22,6 +22,7 @@ import type { Keys, RangePage } from "../kv/keys.ts";
 import type { KeyOfRange } from "../kv/read-view.ts";
 import type { ClientTransaction } from "../kv/transaction-request.ts";
 import type { TransactionResult, Transactions } from "../kv/transactions.ts";
+import { clientKey } from "../limits/clients.ts";
 import type { Change } from "../watch/changes.ts";
 import { pagesFrom, type WatchRequest } from "../watch/cursor.ts";
 import type { Watches } from "../watch/hub.ts";
@@ -75,7 +76,9 @@ const REMOVAL_RETRY_MS = 250;
 /** Well below the hour for which idempotency records are kept. */
 const REMOVAL_MS_MAX = 30 * 60_000;
 /** Beyond this many removals, keys stay until their leases end. */
-const REMOVALS_MAX = 10_000;
+export const REMOVALS_MAX = 10_000;
+/** Removals that a client can have for each free slot. One client alone gets four fifths. */
+const REMOVALS_PER_FREE_SLOT = 4;
 const TEMPORARY: ReadonlySet<string> = new Set([
   "NO_LEADER",
   "SHARD_UNAVAILABLE",
@@ -90,7 +93,8 @@ const noBytes = new Uint8Array(0);
 export class Locks {
   readonly #gate: Gate;
   readonly #ports: LocksPorts;
-  readonly #removals = new Set<Promise<void>>();
+  #removals = 0;
+  readonly #removalsByClient = new Map<string, number>();
   readonly #acquiring = new Set<Promise<unknown>>();
 
   constructor(gate: Gate, ports: LocksPorts) {
@@ -164,7 +168,7 @@ export class Locks {
         waiter.signal.throwIfAborted();
         if (holds) return { key: joined.key, createRevision: joined.createRevision, revision };
       } catch (error) {
-        await this.#persist(() => this.#remove(caller, joined));
+        await this.#persist(caller, () => this.#remove(caller, joined));
         throw error;
       }
       // The earlier call may have failed and removed the key. Then this one queues on its own.
@@ -190,7 +194,7 @@ export class Locks {
     const { succeeded, revision, results } = await this.#run(idempotentCaller, join).catch(
       async (error) => {
         if (toApiError(error, true).extras.outcome === "unknown") {
-          await this.#persist(() => this.#undoJoin(idempotentCaller, { name, key }));
+          await this.#persist(caller, () => this.#undoJoin(idempotentCaller, { name, key }));
         }
         throw error;
       },
@@ -271,8 +275,10 @@ export class Locks {
   }
 
   /** Repeats a removal in the background while the cluster is unavailable. */
-  async #persist(removal: () => Promise<void>): Promise<void> {
-    if (this.#removals.size >= REMOVALS_MAX) return;
+  async #persist({ identity }: Caller, removal: () => Promise<void>): Promise<void> {
+    const client = identity === null ? "" : clientKey(identity);
+    const own = this.#removalsByClient.get(client) ?? 0;
+    if (own >= REMOVALS_PER_FREE_SLOT * (REMOVALS_MAX - this.#removals)) return;
     const endsAtMs = performance.now() + REMOVAL_MS_MAX;
     const isRetried = (error: unknown): boolean =>
       (error instanceof ApiError || error instanceof ReplicaError) && TEMPORARY.has(error.code);
@@ -282,9 +288,16 @@ export class Locks {
         await sleep(REMOVAL_RETRY_MS, undefined, { ref: false });
       }
     };
-    const repeating: Promise<void> = repeat().finally(() => this.#removals.delete(repeating));
-    this.#removals.add(repeating);
+    this.#countRemoval(client, 1);
+    const repeating = repeat().finally(() => this.#countRemoval(client, -1));
     await Promise.race([repeating, sleep(REMOVAL_WAIT_MS, undefined, { ref: false })]);
+  }
+
+  #countRemoval(client: string, change: 1 | -1): void {
+    this.#removals += change;
+    const own = (this.#removalsByClient.get(client) ?? 0) + change;
+    if (own === 0) this.#removalsByClient.delete(client);
+    else this.#removalsByClient.set(client, own);
   }
 
   /** The replica that has a contender's key, and so the idempotency records of its writes. */

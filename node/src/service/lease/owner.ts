@@ -1,4 +1,6 @@
 /** What a lease stores about its creator, in `Lease.owner`. Pure. */
+import { hash } from "node:crypto";
+import { creatorOf, withCreator } from "../../kv/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
 /** Encoded prefixes are Latin-1, so they never contain it. */
@@ -12,11 +14,14 @@ export interface Owner {
   readonly name: string;
 }
 
-export function encodeOwner({ writable, name }: Owner): string {
-  return `${writable.encode()}${SEPARATOR}${name.slice(0, NAME_CHARS_MAX).toWellFormed()}`;
+/** @param client the `clientKey` of the client whose share of the leases this one counts against */
+export function encodeOwner({ writable, name }: Owner, client: string): string {
+  const shortName = name.slice(0, NAME_CHARS_MAX).toWellFormed();
+  const creator = hash("sha256", client, "base64");
+  return withCreator(creator, `${writable.encode()}${SEPARATOR}${shortName}`);
 }
 
 export function decodeOwner(text: string): Owner {
-  const [prefixes = "", ...name] = text.split(SEPARATOR);
+  const [prefixes = "", ...name] = creatorOf(text).description.split(SEPARATOR);
   return { writable: PrefixSet.decode(prefixes), name: name.join(SEPARATOR) };
 }

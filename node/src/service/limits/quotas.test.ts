@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Command } from "../../kv/index.ts";
 import type { PrefixUsage, ReplicaPort } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import { Quotas } from "./quotas.ts";
+import { type Proposal, Quotas } from "./quotas.ts";
 
 function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
@@ -22,7 +22,7 @@ function lone(key: string, value: string): Command {
 
 /** A store with these values; `usage` is what its meter says. */
 function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
-  const meter = { countUsage: () => undefined, usage };
+  const meter = { countUsage: () => undefined, usage, isLive: true, refresh: async () => {} };
   const quotas = new Quotas(meter);
   const reader = {
     getMany: async (keys: readonly Uint8Array[]) => ({
@@ -33,8 +33,8 @@ function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage
       }),
     }),
   } as unknown as ReplicaPort;
-  const hold = (command: Command): Promise<() => void> => quotas.hold(reader, command);
-  return { quotas, hold };
+  const hold = (command: Proposal) => quotas.hold(reader, command, 1000);
+  return { quotas, hold, meter };
 }
 
 function exceeded(detail: RegExp) {
@@ -79,9 +79,9 @@ test("a write that frees space or needs none is allowed, even above the quota", 
 test("writes in flight count until they are in the usage, or have failed", async () => {
   const { quotas, hold } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 1 }]);
-  const release = await hold(lone("a", ""));
+  const { release } = await hold(lone("a", ""));
   await assert.rejects(hold(lone("b", "")), exceeded(/^the store has no quota left because of wr/));
-  release();
+  release("rejected");
   await hold(lone("b", ""));
 });
 
@@ -114,6 +114,49 @@ test("a batch whose keys alternate between shards needs one read on each", async
     return { records: keys.slice(0, end < 0 ? undefined : end).map((value) => ({ value })) };
   };
   const operations = Array.from({ length: 100 }, (_, at) => put(`${at % 2}/${at}`, ""));
-  await quotas.hold({ getMany } as unknown as ReplicaPort, { type: "batch", operations });
+  await quotas.hold({ getMany } as unknown as ReplicaPort, { type: "batch", operations }, 1000);
   assert.equal(reads, 2);
+});
+
+test("writes in flight still count after the quotas are replaced", async () => {
+  const none = { keys: 0, bytes: 0 };
+  const { quotas, hold } = quotasOver({}, [none, none]);
+  quotas.follow([{ prefix: "a/", keys: 1 }]);
+  await hold(lone("a/1", ""));
+  quotas.follow([
+    { prefix: "b/", keys: 1 },
+    { prefix: "a/", keys: 1 },
+  ]);
+  await assert.rejects(hold(lone("a/2", "")), exceeded(/writes in flight/));
+});
+
+test("only a write close to a quota waits for what other nodes have written", async () => {
+  const { quotas, hold, meter } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
+  quotas.follow([{ prefix: "", bytes: 1000 }]);
+  meter.refresh = async () => {
+    meter.usage = [{ keys: 1, bytes: 950 }];
+  };
+  await hold(lone("a", ""));
+  assert.equal(meter.usage[0]?.bytes, 0);
+  await assert.rejects(hold(lone("b", "x".repeat(99))), exceeded(/has 950 of 1000 bytes/));
+});
+
+test("a write to another shard counts exactly once before that shard reports it", async () => {
+  const { quotas, hold, meter } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
+  quotas.follow([{ prefix: "", keys: 200 }]);
+  let keys = 0;
+  meter.isLive = false;
+  meter.refresh = async () => {
+    meter.usage = [{ keys, bytes: 0 }];
+  };
+  for (; keys < 200; keys += 1) (await hold(lone(`${keys}`, ""))).release("applied");
+  await assert.rejects(hold(lone("a", "")), exceeded(/has 200 of 200 keys/));
+});
+
+test("a batch whose parts can fail separately can't count on its own deletes", async () => {
+  const { quotas, hold } = quotasOver({ a: "" }, [{ keys: 1, bytes: 1 }]);
+  quotas.follow([{ prefix: "", keys: 1 }]);
+  await hold({ type: "batch", operations: [put("a", "new")], isSplit: true });
+  const operations = [{ type: "delete", key: bytes("a") }, put("b", "")] as const;
+  await assert.rejects(hold({ type: "batch", operations, isSplit: true }), exceeded(/adds 1/));
 });

@@ -3,20 +3,26 @@
  * one is rejected before it's proposed. Writes that free space are always allowed, so a quota
  * clears by itself.
  *
- * A node knows exactly what it has applied and what its own clients are writing. It doesn't know
- * what others write through other nodes at the same time, so these can exceed a quota together by
- * what they have in flight.
+ * A write never adds more than this node has reserved for it. That's all of its puts if they fit.
+ * Otherwise it's what the write adds to the current state, and the state machine checks that number
+ * again (`growthMax`). The reservation lasts until the usage includes the write.
+ *
+ * A node doesn't know what others write through other nodes at the same time, so each node can
+ * hand out the space that is left. Once a quota is full, nothing is added through any of them.
  */
 import type { Quota, QuotaInForce } from "@kvcluster/protocol";
 import {
   allPuts,
   type Command,
   type DeleteOperation,
+  type Growth,
+  hasPrefix,
   type PutOperation,
   valueBytes,
 } from "../../kv/index.ts";
-import type { PrefixUsage, ReplicaPort, UsageMeter } from "../../replica/index.ts";
-import { ApiError } from "../api-error.ts";
+import type { ReplicaPort } from "../../replica/index.ts";
+import { ApiError, codeOf } from "../api-error.ts";
+import type { StoreUsage } from "./store-usage.ts";
 
 interface Amount {
   readonly keys: number;
@@ -24,22 +30,51 @@ interface Amount {
 }
 
 interface Rule {
-  readonly quota: Quota;
+  quota: Quota;
   readonly prefix: Uint8Array;
-  /** Reserved for writes that were admitted but aren't in the usage yet. */
-  readonly held: { keys: number; bytes: number };
+  /** Its position in the usage. */
+  at: number;
+  /** The sum of all reservations so far, less those that needed no refresh to end. */
+  reserved: Amount;
+  /** The part of that whose writes have ended. */
+  ended: Amount;
+  /** The part of that which the usage includes for certain. */
+  seen: Amount;
+  /** Writes so far whose outcome was unknown, and how many of them can no longer take effect. */
+  unknown: number;
+  flushed: number;
 }
+
+/** What a command needs of one quota. */
+interface Need extends Amount {
+  readonly rule: Rule;
+}
+
+/** The space that is reserved for one command. */
+export interface Hold {
+  /** Set if the command counts on stored keys. It must then be proposed with these limits. */
+  readonly growthMax: readonly Growth[] | undefined;
+  /** Call it once, when the proposal has ended. */
+  release(outcome: "applied" | "rejected" | "unknown"): void;
+}
+
+export type Proposal = Command & {
+  /** The keys that a transaction is expected to delete, which frees space. */
+  readonly expectedDeletes?: readonly DeleteOperation[];
+  /** The parts of this batch can fail separately, so none can count on what another one frees. */
+  readonly isSplit?: boolean;
+};
 
 type Reader = Pick<ReplicaPort, "getMany">;
 type Operation = PutOperation | DeleteOperation;
 
+/** A write is admitted by a usage that may be out of date only if it fits this many times. */
+const STALE_MARGIN = 64;
+/** Writes that end during a refresh may count twice, so one refresh isn't always enough. */
+const REFRESHES_MAX = 3;
+
 const none: Amount = { keys: 0, bytes: 0 };
 const noOperations: readonly Operation[] = [];
-
-function released(): void {}
-
-/** A command. A transaction can name the keys that it's expected to delete, which frees space. */
-export type Proposal = Command & { readonly expectedDeletes?: readonly DeleteOperation[] };
 
 function operationsOf(command: Proposal): readonly Operation[] {
   if (command.type === "idempotent") return operationsOf(command.command);
@@ -49,12 +84,16 @@ function operationsOf(command: Proposal): readonly Operation[] {
   return command.type === "put" ? [command] : noOperations;
 }
 
-function isUnder(prefix: Uint8Array, key: Uint8Array): boolean {
-  return key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte);
+function plus(a: Amount, b: Amount): Amount {
+  return { keys: a.keys + b.keys, bytes: a.bytes + b.bytes };
 }
 
-function sum(amounts: readonly Amount[]): Amount {
-  return amounts.reduce((a, b) => ({ keys: a.keys + b.keys, bytes: a.bytes + b.bytes }), none);
+function minus(a: Amount, b: Amount): Amount {
+  return { keys: a.keys - b.keys, bytes: a.bytes - b.bytes };
+}
+
+function atLeast(a: Amount, b: Amount): Amount {
+  return { keys: Math.max(a.keys, b.keys), bytes: Math.max(a.bytes, b.bytes) };
 }
 
 /** What an operation stores, if the key is new. */
@@ -69,21 +108,31 @@ function fits(growth: number, used: number, quota: number | undefined): boolean 
   return quota === undefined || growth <= 0 || used + growth <= quota;
 }
 
+function isFree({ rule: { quota }, keys, bytes }: Need): boolean {
+  return (quota.keys === undefined || keys <= 0) && (quota.bytes === undefined || bytes <= 0);
+}
+
+function ruleFor(quota: Quota): Rule {
+  const prefix = new TextEncoder().encode(quota.prefix);
+  return { quota, prefix, at: -1, reserved: none, ended: none, seen: none, unknown: 0, flushed: 0 };
+}
+
 export class Quotas {
-  readonly #meter: UsageMeter;
+  readonly #store: StoreUsage;
   #rules: readonly Rule[] = [];
 
-  constructor(meter: UsageMeter) {
-    this.#meter = meter;
+  constructor(store: StoreUsage) {
+    this.#store = store;
   }
 
-  /** Replaces the quotas. */
+  /** Replaces the quotas. A prefix that still has one keeps its reservations. */
   follow(quotas: readonly Quota[]): void {
-    const encoder = new TextEncoder();
-    this.#rules = quotas.map((quota) => ({
-      ...{ quota, prefix: encoder.encode(quota.prefix), held: { keys: 0, bytes: 0 } },
-    }));
-    this.#meter.countUsage(this.#rules.map(({ prefix }) => prefix));
+    const before = Map.groupBy(this.#rules, ({ quota }) => quota.prefix);
+    for (const rule of this.#rules) rule.at = -1;
+    this.#rules = quotas.map((quota, at) =>
+      Object.assign(before.get(quota.prefix)?.shift() ?? ruleFor(quota), { quota, at }),
+    );
+    this.#store.countUsage(this.#rules.map(({ prefix }) => prefix));
   }
 
   get isEmpty(): boolean {
@@ -92,104 +141,145 @@ export class Quotas {
 
   /** The quotas with their current usage. */
   get inForce(): readonly QuotaInForce[] {
-    return this.#rules.map(({ quota }, at) => ({ ...quota, used: this.#usageAt(at) }));
+    return this.#rules.map((rule) => ({ ...rule.quota, used: this.#usageOf(rule) }));
   }
 
-  /** Whether a command fits even if all its puts take effect and replace nothing. */
-  fitsWithoutReplacing(command: Command): boolean {
+  /** Whether a command fits easily, even if all its puts take effect and replace nothing. */
+  fitsEasily(command: Command): boolean {
     if (this.isEmpty) return true;
-    const operations = operationsOf(command);
-    return this.#rules.every((rule, at) => {
-      const own = operations.filter(({ key }) => isUnder(rule.prefix, key));
-      return this.#hasQuota(sum(own.map(storedBy)), { rule, at });
-    });
-  }
-
-  #hasQuota(growth: Amount, { rule, at }: { readonly rule: Rule; readonly at: number }): boolean {
-    const { quota, held } = rule;
-    const used = sum([this.#usageAt(at), held]);
-    return fits(growth.keys, used.keys, quota.keys) && fits(growth.bytes, used.bytes, quota.bytes);
+    return this.#storedBy(operationsOf(command)).every((need) => this.#fits(need, STALE_MARGIN));
   }
 
   /**
    * Reserves quota for what a command stores.
-   * @returns a function to call once the command has been applied or has failed
-   * @throws ApiError QUOTA_EXCEEDED
+   * @throws ApiError QUOTA_EXCEEDED, OVERLOADED, or ReplicaError
    */
-  async hold(reader: Reader, command: Proposal): Promise<() => void> {
-    const operations = operationsOf(command);
-    if (operations.every(({ type }) => type === "delete")) return released;
-    const holds: (() => void)[] = [];
-    const release = (): void => {
-      for (const end of holds) end();
-    };
-    for (const [at, rule] of this.#rules.entries()) {
-      const own = operations.filter(({ key }) => isUnder(rule.prefix, key));
-      try {
-        if (own.length > 0) holds.push(await this.#holdOne(reader, own, { rule, at }));
-      } catch (error) {
-        release();
-        throw error;
+  async hold(reader: Reader, command: Proposal, deadlineMs: number): Promise<Hold> {
+    const endsAtMs = performance.now() + deadlineMs;
+    const stored = this.#storedBy(operationsOf(command));
+    if (stored.every((need) => this.#fits(need, STALE_MARGIN))) return this.#reserve(stored);
+    const rules = stored.map(({ rule }) => rule);
+    for (let refreshes = 0; ; refreshes += 1) {
+      const isCurrent = refreshes > 0;
+      if (!stored.every((need) => this.#fits(need))) {
+        // Most of it may replace what is there.
+        const needs = await growthOf(reader, command, stored);
+        const short = needs.find((need) => !this.#fits(need));
+        if (short === undefined && (isCurrent || needs.every(isFree))) {
+          const growthMax = needs.map(({ rule: { prefix }, keys, bytes }) => ({
+            prefix,
+            keys,
+            bytes,
+          }));
+          return this.#reserve(needs, growthMax);
+        }
+        if (short !== undefined && isCurrent) {
+          const { ended, seen } = short.rule;
+          const isCertain = ended.keys === seen.keys && ended.bytes === seen.bytes;
+          if (isCertain || refreshes >= REFRESHES_MAX) throw this.#exceeded(short);
+        }
+      } else if (isCurrent) return this.#reserve(stored);
+      await this.#refresh(rules, Math.max(1, endsAtMs - performance.now()));
+    }
+  }
+
+  /** What the puts store under each quota that they touch, if they replace nothing. */
+  #storedBy(operations: readonly Operation[]): readonly Need[] {
+    return this.#rules.flatMap((rule) => {
+      const own = operations.filter(({ key }) => hasPrefix(key, rule.prefix));
+      const stored = own.map(storedBy).reduce(plus, none);
+      return stored.keys === 0 ? [] : { rule, ...stored };
+    });
+  }
+
+  #fits({ rule, keys, bytes }: Need, times = 1): boolean {
+    const { quota, reserved, seen } = rule;
+    const used = plus(this.#usageOf(rule), minus(reserved, seen));
+    return (
+      fits(times * keys, used.keys, quota.keys) && fits(times * bytes, used.bytes, quota.bytes)
+    );
+  }
+
+  #reserve(needs: readonly Need[], growthMax?: readonly Growth[]): Hold {
+    for (const need of needs) need.rule.reserved = plus(need.rule.reserved, need);
+    const release: Hold["release"] = (outcome) => {
+      const isSeen = outcome === "rejected" || (outcome === "applied" && this.#store.isLive);
+      for (const need of needs) {
+        const { rule } = need;
+        if (isSeen) rule.reserved = minus(rule.reserved, need);
+        else rule.ended = plus(rule.ended, need);
+        if (outcome === "unknown") rule.unknown += 1;
       }
-    }
-    return release;
-  }
-
-  async #holdOne(
-    reader: Reader,
-    operations: readonly Operation[],
-    { rule, at }: { readonly rule: Rule; readonly at: number },
-  ): Promise<() => void> {
-    const { quota, held } = rule;
-    const hasQuota = (growth: Amount): boolean => this.#hasQuota(growth, { rule, at });
-    let growth = sum(operations.map(storedBy));
-    if (!hasQuota(growth)) {
-      // Most of it may replace what is there.
-      growth = await this.#growthOf(reader, operations);
-      if (!hasQuota(growth)) throw exceeded(quota, this.#usageAt(at), growth);
-    }
-    // What it deletes frees space once it's applied. It may still fail.
-    const keys = Math.max(0, growth.keys);
-    const bytes = Math.max(0, growth.bytes);
-    held.keys += keys;
-    held.bytes += bytes;
-    return () => {
-      held.keys -= keys;
-      held.bytes -= bytes;
     };
+    return { growthMax, release };
   }
 
-  #usageAt(at: number): PrefixUsage {
-    return this.#meter.usage[at] ?? none;
-  }
-
-  /** What the operations add to the state as it is. */
-  async #growthOf(reader: Reader, operations: readonly Operation[]): Promise<Amount> {
-    let growth = sum(operations.map(storedBy));
-    // In key order, because a read ends at the first key of another shard.
-    let rest = operations.map(({ key }) => key).sort(Buffer.compare);
-    while (rest.length > 0) {
-      const { records } = await reader.getMany(rest);
-      for (const [at, record] of records.entries()) {
-        if (record === undefined) continue;
-        const bytes = (rest[at]?.length ?? 0) + valueBytes(record);
-        growth = { keys: growth.keys - 1, bytes: growth.bytes - bytes };
-      }
-      rest = rest.slice(records.length);
+  /** Updates the usage, and with that ends the reservations of the writes that have ended. */
+  async #refresh(rules: readonly Rule[], deadlineMs: number): Promise<void> {
+    const before = rules.map((rule) => ({ rule, ended: rule.ended, unknown: rule.unknown }));
+    const flushes = rules.some(({ unknown, flushed }) => unknown > flushed);
+    const prefixes = rules.map(({ prefix }) => prefix);
+    await this.#store.refresh({ prefixes, flushes, deadlineMs }).catch((error: unknown) => {
+      // Only the flush has an unknown outcome. The client's write hasn't been proposed.
+      if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
+      throw new ApiError("OVERLOADED", "earlier writes under the same quota are still unfinished");
+    });
+    for (const { rule, ended, unknown } of before) {
+      rule.seen = atLeast(rule.seen, ended);
+      rule.flushed = Math.max(rule.flushed, unknown);
     }
-    return growth;
+  }
+
+  #usageOf({ at }: Rule): Amount {
+    return this.#store.usage[at] ?? none;
+  }
+
+  #exceeded(need: Need): ApiError {
+    const { quota } = need.rule;
+    const used = this.#usageOf(need.rule);
+    const described = (["keys", "bytes"] as const).flatMap((unit) => {
+      const max = quota[unit];
+      return max === undefined || fits(need[unit], used[unit], max)
+        ? []
+        : [`${used[unit]} of ${max} ${unit}, and this write adds ${need[unit]}`];
+    });
+    const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
+    // Others may be writing the rest at this moment.
+    const usage = described.join("; ") || "no quota left because of writes in flight";
+    return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
   }
 }
 
-function exceeded(quota: Quota, used: Amount, growth: Amount): ApiError {
-  const described = (["keys", "bytes"] as const).flatMap((unit) => {
-    const max = quota[unit];
-    return max === undefined || fits(growth[unit], used[unit], max)
-      ? []
-      : [`${used[unit]} of ${max} ${unit}, and this write adds ${growth[unit]}`];
+/**
+ * What a command adds to the state as it is. It's never negative: what a command deletes frees
+ * space for others once it's applied, and it may still fail.
+ */
+async function growthOf(
+  reader: Reader,
+  command: Proposal,
+  stored: readonly Need[],
+): Promise<readonly Need[]> {
+  const changes: (Amount & { readonly key: Uint8Array })[] = [];
+  // In key order, because a read ends at the first key of another shard.
+  let rest = operationsOf(command)
+    .filter(({ key }) => stored.some(({ rule }) => hasPrefix(key, rule.prefix)))
+    .sort((a, b) => Buffer.compare(a.key, b.key));
+  while (rest.length > 0) {
+    const { records } = await reader.getMany(rest.map(({ key }) => key));
+    for (const [at, operation] of rest.slice(0, records.length).entries()) {
+      const { key } = operation;
+      const record = records[at];
+      const freed = record ? { keys: 1, bytes: key.length + valueBytes(record) } : none;
+      const change = minus(storedBy(operation), freed);
+      changes.push({ key, ...(command.isSplit ? atLeast(change, none) : change) });
+    }
+    rest = rest.slice(records.length);
+  }
+  return stored.map(({ rule, ...all }) => {
+    const own = changes.filter(({ key }) => hasPrefix(key, rule.prefix));
+    const growth = atLeast(own.reduce(plus, none), none);
+    // A unit without a limit must cause no conflicts.
+    const keys = rule.quota.keys === undefined ? all.keys : growth.keys;
+    return { rule, keys, bytes: rule.quota.bytes === undefined ? all.bytes : growth.bytes };
   });
-  const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
-  // Others may be writing the rest at this moment.
-  const usage = described.join("; ") || "no quota left because of writes in flight";
-  return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
 }

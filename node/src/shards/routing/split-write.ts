@@ -152,7 +152,7 @@ function byOwner(
 
 function commandFor(whole: Splittable, part: readonly Item[]): Command {
   if (whole.type === "batch") {
-    return { type: "batch", operations: part.flatMap(({ operation }) => operation ?? []) };
+    return { ...whole, operations: part.flatMap(({ operation }) => operation ?? []) };
   }
   // A transaction, because the default partition can have several ranges.
   const success = part.map(({ start, end }) => {

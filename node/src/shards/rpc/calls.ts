@@ -153,6 +153,8 @@ interface Methods {
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
+  /** The current values of these fields of its report. */
+  usage: [null, Pick<Report, "usage" | "decidedMove">];
   /** These three go to one member, and name a backup's snapshot by the revision of its pause. */
   openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
   readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
@@ -211,6 +213,8 @@ const proposal: Format<RequestOf<"propose">> = {
   }),
 };
 const grouping = struct<KeyGrouping>({ delimiter: bytes, prefixBytes: u64 });
+
+const usage = list(struct<QuotaUsage>({ prefix: text, keys: u64, bytes: u64 }));
 
 export const FORMATS: {
   readonly [M in Method]: readonly [Format<RequestOf<M>>, Format<ResponseOf<M>>];
@@ -289,6 +293,7 @@ export const FORMATS: {
   adminRead: [bytes, bytes],
   adminChange: [bytes, bytes],
   backup: [text, text],
+  usage: [nothing, struct({ usage, decidedMove: u64 })],
 };
 
 export const methodFormat: Format<Method> = oneOf(
@@ -338,7 +343,7 @@ const report = struct<Report>({
   freeBytes: u64,
   decidedMove: u64,
   reaches: list(u8),
-  usage: list(struct({ prefix: text, keys: u64, bytes: u64 })),
+  usage,
 });
 
 export const trailerFormat: Format<Trailer> = struct({

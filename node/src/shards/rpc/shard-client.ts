@@ -202,6 +202,14 @@ export class ShardClient {
     return barrier;
   }
 
+  /** Updates the usage in `report` to `position` at least. */
+  async refreshUsage(deadline: Deadline): Promise<void> {
+    const current = await this.call("usage", null, deadline);
+    // Otherwise `#choose` would restore the link's older report.
+    if (this.#best?.report) this.#best.report = { ...this.#best.report, ...current };
+    this.report &&= { ...this.report, ...current };
+  }
+
   /** @param revision one that some shard has reached; a client's number could use them all up */
   async advanceTo(revision: number): Promise<void> {
     this.#wantedRevision = Math.max(this.#wantedRevision, revision);

@@ -75,7 +75,8 @@ export class WriterClient implements Storage, UsageMeter {
     excess: { logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 },
     usage: null,
   };
-  #usage: readonly PrefixUsage[] = NO_USAGE;
+  #usage: readonly PrefixUsage[] = [];
+  #prefixes: readonly Uint8Array[] = [];
   /** Pending `countUsage` requests. Until they finish, the reported usage is for other prefixes. */
   #usageChanges = 0;
   #snapshots = 0;
@@ -183,7 +184,11 @@ export class WriterClient implements Storage, UsageMeter {
   }
 
   countUsage(prefixes: readonly Uint8Array[]): void {
-    this.#usage = NO_USAGE;
+    // A quota must hold while the writer thread switches to the new list.
+    const known = (prefix: Uint8Array): PrefixUsage | undefined =>
+      this.#usage[this.#prefixes.findIndex((one) => Buffer.compare(one, prefix) === 0)];
+    this.#usage = prefixes.map((prefix) => known(prefix) ?? { keys: 0, bytes: 0 });
+    this.#prefixes = prefixes;
     this.#usageChanges += 1;
     this.#ask({ type: "countUsage", prefixes }, "done", () => {
       this.#usageChanges -= 1;
@@ -328,8 +333,6 @@ export class WriterClient implements Storage, UsageMeter {
     this.#ports.send(requests);
   }
 }
-
-const NO_USAGE: readonly PrefixUsage[] = [];
 
 function unpackUsage(stats: Float64Array): readonly PrefixUsage[] {
   return Array.from({ length: stats.length / USAGE_STATS }, (_, at) => ({

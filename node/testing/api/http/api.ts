@@ -29,7 +29,7 @@ export interface TestApi extends AsyncDisposable {
   /** Codes of finished requests. */
   readonly finished: string[];
   /** An Authorization header with these grants; everything by default. */
-  bearer(grants?: readonly Grant[]): string;
+  bearer(grants?: readonly Grant[], subject?: string): string;
   /** Sends with a token for everything, unless `headers.authorization` is given. */
   send(options: InjectOptions): Promise<LightMyRequestResponse>;
 }
@@ -104,6 +104,7 @@ export async function makeApiWith(
   const service = new Service({
     peers,
     history: noHistory,
+    usage: node.memory,
     node,
     authorizer: auth.authorizer,
     sealer: makeSealer(),
@@ -119,9 +120,9 @@ export async function makeApiWith(
     logger,
     certificate,
   });
-  const bearer = (grants: readonly Grant[] = everything): string => {
+  const bearer = (grants: readonly Grant[] = everything, sub = "test"): string => {
     const seconds = Math.floor(Date.now() / 1000);
-    const claims = { iss: ISSUER, aud: AUDIENCE, sub: "test", exp: seconds + 600, kv: grants };
+    const claims = { iss: ISSUER, aud: AUDIENCE, sub, exp: seconds + 600, kv: grants };
     return `Bearer ${signToken({ algorithm: "HS256", secret }, claims)}`;
   };
   const everyone = bearer();

@@ -144,6 +144,10 @@ export class Http1Connection {
     this.#idleMsMax = setup.prefaceMs;
   }
 
+  get isBusy(): boolean {
+    return this.#exchanges.length > 0;
+  }
+
   /**
    * Ends the connection with its next response, or after a whole tick without a request. HTTP/1.1
    * has no GOAWAY, so closing it at once could leave the outcome of a request unknown.

@@ -151,6 +151,10 @@ export class Connection {
     );
   }
 
+  get isBusy(): boolean {
+    return this.#streams.size > 0;
+  }
+
   receive(bytes: Buffer): void {
     if (this.#phase === "ended") return;
     this.#frames.push(bytes);

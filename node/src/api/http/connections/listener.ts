@@ -83,13 +83,12 @@ function createTlsServer(
 }
 
 export function createListener(setup: ListenerSetup, handler: RequestListener): Server {
-  const { limits, timeouts, certificate } = setup;
+  const { timeouts, certificate } = setup;
   const server =
     certificate === null
       ? createServer(httpOptions(setup), handler)
       : createTlsServer(setup, certificate, handler);
   server.setTimeout(stalledMs(timeouts));
-  server.maxConnections = limits.connectionsMax;
   return server;
 }
 

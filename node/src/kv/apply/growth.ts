@@ -1,0 +1,37 @@
+/**
+ * Checks a command's `growthMax`. A proposer that admits a write because it replaces or deletes
+ * stored keys can't know whether these are still there when the write is applied. Pure.
+ */
+import { valueBytes } from "../codec/record.ts";
+import type { DeleteOperation, Growth, KeySpan, LimitedGrowth, PutOperation } from "../types.ts";
+import { rowsIn } from "./range-budget.ts";
+import type { StateView } from "./state.ts";
+
+type Write = PutOperation | DeleteOperation | { readonly type: "delete"; readonly range: KeySpan };
+
+export function hasPrefix(key: Uint8Array, prefix: Uint8Array): boolean {
+  return key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte);
+}
+
+/** @param writes the command's. They don't overlap. */
+export function growsTooMuch(
+  view: StateView,
+  { growthMax }: LimitedGrowth,
+  writes: readonly Write[],
+): boolean {
+  if (growthMax === undefined) return false;
+  const left = growthMax.map((growth: Growth) => ({ ...growth }));
+  const count = (key: Uint8Array, valueLength: number, sign: 1 | -1): void => {
+    for (const one of left) {
+      if (!hasPrefix(key, one.prefix)) continue;
+      one.keys -= sign;
+      one.bytes -= sign * (key.length + valueLength);
+    }
+  };
+  for (const write of writes) {
+    if (write.type === "put") count(write.key, write.value.length, 1);
+    const range = "range" in write ? write.range : { start: write.key, end: null };
+    for (const { key, record } of rowsIn(view, range)) count(key, valueBytes(record), -1);
+  }
+  return left.some(({ keys, bytes }) => keys < 0 || bytes < 0);
+}

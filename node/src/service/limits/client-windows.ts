@@ -1,0 +1,135 @@
+/**
+ * Limits how much of a shared queue each client occupies, like a TCP window. What doesn't fit in a
+ * client's window waits here, so the queue itself always has space for other clients.
+ */
+import { ApiError, toApiError } from "../api-error.ts";
+import type { Identity } from "../authorization.ts";
+import { clientKey } from "./clients.ts";
+
+/** A task whose outcome is unknown may still be in the queue, so it counts this much longer. */
+export const UNKNOWN_MS = 1000;
+/** What a client may have waiting for each unit that is free. Alone, it gets four fifths. */
+const WAITING_PER_FREE_UNIT = 4;
+
+/** All sizes have the same unit. */
+export interface WindowLimits {
+  /** What the tasks are, for error messages. */
+  readonly name: string;
+  /** What one client may have running. A larger task runs alone. */
+  readonly windowSize: number;
+  /** Added to the size of each running task, which limits their number. */
+  readonly overheadSize: number;
+  /** What all clients together may have waiting. */
+  readonly waitingSizeMax: number;
+}
+
+/** One task of a client. */
+export interface WindowUse {
+  readonly identity: Identity | null;
+  readonly size: number;
+  readonly deadlineMs: number;
+}
+
+interface Waiter {
+  readonly size: number;
+  start(): void;
+}
+
+interface Window {
+  readonly key: string;
+  runningSize: number;
+  waitingSize: number;
+  /** Oldest first. */
+  readonly waiters: Set<Waiter>;
+}
+
+export class ClientWindows {
+  readonly #limits: WindowLimits;
+  /** Of the clients that have tasks. */
+  readonly #windows = new Map<string, Window>();
+  #waitingSize = 0;
+  #last: { readonly identity: Identity | null; readonly key: string } = { identity: null, key: "" };
+
+  constructor(limits: WindowLimits) {
+    this.#limits = limits;
+  }
+
+  /**
+   * Runs a task as soon as it fits in its client's window. A client's tasks start in order.
+   * @param task gets the time that is left, in ms
+   * @throws ApiError OVERLOADED, DEADLINE_EXCEEDED; the task doesn't run then
+   */
+  async run<T>(use: WindowUse, task: (deadlineMs: number) => Promise<T>): Promise<T> {
+    const window = this.#windowOf(use.identity);
+    const size = use.size + this.#limits.overheadSize;
+    let { deadlineMs } = use;
+    if (window.waiters.size === 0 && this.#fits(window, size)) window.runningSize += size;
+    else deadlineMs = await this.#wait(window, use);
+    try {
+      const result = await task(deadlineMs);
+      this.#release(window, size);
+      return result;
+    } catch (error) {
+      if (toApiError(error, true).extras.outcome !== "unknown") this.#release(window, size);
+      else setTimeout(() => this.#release(window, size), UNKNOWN_MS).unref();
+      throw error;
+    }
+  }
+
+  #fits({ runningSize }: Window, size: number): boolean {
+    return runningSize === 0 || runningSize + size <= this.#limits.windowSize;
+  }
+
+  /** Resolves with the time that is left once the task counts as running. */
+  #wait(window: Window, { size, deadlineMs }: WindowUse): Promise<number> {
+    const { name, overheadSize, waitingSizeMax } = this.#limits;
+    if (window.waitingSize >= WAITING_PER_FREE_UNIT * (waitingSizeMax - this.#waitingSize)) {
+      throw new ApiError("OVERLOADED", `this client has too many ${name} waiting`);
+    }
+    const endsAtMs = performance.now() + deadlineMs;
+    const { promise, resolve, reject } = Promise.withResolvers<number>();
+    const leave = (): void => {
+      window.waiters.delete(waiter);
+      window.waitingSize -= size;
+      this.#waitingSize -= size;
+    };
+    const timer = setTimeout(() => {
+      leave();
+      reject(new ApiError("DEADLINE_EXCEEDED", `timed out behind this client's other ${name}`));
+      this.#release(window, 0);
+    }, deadlineMs);
+    const start = (): void => {
+      clearTimeout(timer);
+      leave();
+      resolve(Math.max(1, endsAtMs - performance.now()));
+    };
+    const waiter = { size: size + overheadSize, start };
+    window.waiters.add(waiter);
+    window.waitingSize += size;
+    this.#waitingSize += size;
+    return promise;
+  }
+
+  #release(window: Window, size: number): void {
+    window.runningSize -= size;
+    for (const waiter of window.waiters) {
+      if (!this.#fits(window, waiter.size)) break;
+      window.runningSize += waiter.size;
+      waiter.start();
+    }
+    if (window.runningSize === 0) this.#windows.delete(window.key);
+  }
+
+  #windowOf(identity: Identity | null): Window {
+    // Building and hashing the key costs more than the rest of `run`.
+    if (this.#last.identity !== identity) {
+      this.#last = { identity, key: identity === null ? "" : clientKey(identity) };
+    }
+    const { key } = this.#last;
+    const known = this.#windows.get(key);
+    if (known !== undefined) return known;
+    const window = { key, runningSize: 0, waitingSize: 0, waiters: new Set<Waiter>() };
+    this.#windows.set(key, window);
+    return window;
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Enforces `limits.connectionsMax` on each client port, so that no client can lock others out. A
+ * new connection is always accepted, and at the limit it displaces another one.
+ *
+ * A connection is anonymous until a request on it is authenticated. Anonymous connections displace
+ * only each other, and some always fit, even beyond the limit. An authenticated connection displaces
+ * one of the client that has the most.
+ */
+import type { Server, Socket } from "node:net";
+import type { Identity } from "../authorization.ts";
+import { clientKey } from "./clients.ts";
+
+/** Anonymous connections that always fit: a part of the limit, and no fewer than a minimum. */
+const ANONYMOUS_DIVISOR = 16;
+const ANONYMOUS_MIN = 32;
+
+/** Returns the sockets that have a request or a stream, as they were passed to `identified`. */
+export type FindBusy = () => ReadonlySet<Socket>;
+
+interface Connection {
+  readonly port: Port;
+  /** The TCP socket, and later the TLS socket on top of it. */
+  socket: Socket;
+  readonly address: string;
+  /** Of its latest authenticated request. */
+  identity: Identity | null;
+  /** Whose share it counts against. null: it counts as anonymous. */
+  owner: string | null;
+  isClosed: boolean;
+}
+
+/** Connections by owner or by address, oldest first. It finds the largest group at once. */
+class Groups {
+  size = 0;
+  readonly #groups = new Map<string, Set<Connection>>();
+  /** The groups of each size, in the order in which they reached it. */
+  readonly #bySize: Set<Set<Connection>>[] = [];
+
+  get largest(): ReadonlySet<Connection> | undefined {
+    return this.#bySize.at(-1)?.values().next().value;
+  }
+
+  of(key: string): ReadonlySet<Connection> {
+    return this.#groups.get(key) ?? new Set();
+  }
+
+  /** The groups with more than `size` connections, largest first. */
+  *largerThan(size: number): Generator<ReadonlySet<Connection>> {
+    for (let at = this.#bySize.length - 1; at >= size; at -= 1) yield* this.#bySize[at] ?? [];
+  }
+
+  add(key: string, connection: Connection): void {
+    const group = this.#groups.get(key) ?? new Set();
+    this.#groups.set(key, group);
+    this.#resize(group, () => group.add(connection));
+  }
+
+  delete(key: string, connection: Connection): void {
+    const group = this.#groups.get(key) ?? new Set();
+    this.#resize(group, () => group.delete(connection));
+    if (group.size === 0) this.#groups.delete(key);
+  }
+
+  #resize(group: Set<Connection>, change: () => void): void {
+    const bySize = this.#bySize;
+    const before = group.size;
+    change();
+    this.size += group.size - before;
+    if (before > 0) bySize[before - 1]?.delete(group);
+    if (group.size > 0) bySize[group.size - 1] = (bySize[group.size - 1] ?? new Set()).add(group);
+    while (bySize.at(-1)?.size === 0) bySize.pop();
+  }
+}
+
+/** The connections of one listener. */
+class Port {
+  readonly #max: number;
+  readonly #anonymousMin: number;
+  readonly #findBusy: FindBusy;
+  readonly #anonymous = new Groups();
+  readonly #owned = new Groups();
+
+  constructor(max: number, findBusy: FindBusy) {
+    this.#max = max;
+    this.#anonymousMin = Math.min(max, Math.max(ANONYMOUS_MIN, Math.ceil(max / ANONYMOUS_DIVISOR)));
+    this.#findBusy = findBusy;
+  }
+
+  accept(connection: Connection): void {
+    if (this.#anonymous.size >= Math.max(this.#anonymousMin, this.#max - this.#owned.size)) {
+      const [oldest] = this.#anonymous.largest ?? [];
+      if (oldest !== undefined) this.#close(oldest);
+    }
+    this.#anonymous.add(connection.address, connection);
+  }
+
+  identify(connection: Connection, identity: Identity): void {
+    const { owner, address } = connection;
+    const isFirst = connection.identity === null;
+    const key = clientKey(identity);
+    connection.identity = identity;
+    if (owner === key) return;
+    if (owner === null && this.#owned.size >= this.#max) {
+      // A connection that found no place is still served, and gets the next free one.
+      const displaced = isFirst ? this.#displacedBy(key) : undefined;
+      if (displaced === undefined) return;
+      this.#close(displaced);
+    }
+    // A proxy's connection serves several clients, and must not be closed because of one of them.
+    const next = owner === null ? key : `shared by ${address}`;
+    if (next === owner) return;
+    this.remove(connection);
+    connection.owner = next;
+    this.#owned.add(next, connection);
+  }
+
+  remove(connection: Connection): void {
+    if (connection.owner === null) this.#anonymous.delete(connection.address, connection);
+    else this.#owned.delete(connection.owner, connection);
+  }
+
+  /**
+   * Returns an idle connection of a client that has more than `owner`, and over half as many as any
+   * other. Otherwise it returns an idle one of `owner`, or the newest of a client that has far more.
+   */
+  #displacedBy(owner: string): Connection | undefined {
+    const own = this.#owned.of(owner);
+    const largest = this.#owned.largest ?? own;
+    const busy = this.#findBusy();
+    for (const group of [...this.#owned.largerThan(Math.max(own.size, largest.size >> 1)), own]) {
+      for (const connection of group) {
+        const { socket } = connection;
+        if (!busy.has(socket) && socket.writableLength === 0) return connection;
+      }
+    }
+    return largest.size > own.size + 1 ? [...largest].at(-1) : undefined;
+  }
+
+  #close(connection: Connection): void {
+    this.remove(connection);
+    connection.isClosed = true;
+    connection.socket.destroy();
+  }
+}
+
+/** A TLS socket has no public link to its TCP socket, but the same addresses. */
+function endpointsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
+}
+
+export class Connections {
+  readonly #max: number;
+  readonly #byEndpoints = new Map<string, Connection>();
+  readonly #bySocket = new WeakMap<Socket, Connection>();
+
+  /** @param max for each port */
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /** Limits the connections of a server. Call it after its `connection` listeners are replaced. */
+  limit(server: Server, findBusy: FindBusy): void {
+    const port = new Port(this.#max, findBusy);
+    server.on("connection", (socket: Socket) => this.#accept(port, socket));
+  }
+
+  /** Call it for each authenticated request. It may close another connection, and never throws. */
+  identified(socket: Socket, identity: Identity): void {
+    const connection = this.#bySocket.get(socket) ?? this.#adopt(socket);
+    if (connection === undefined || connection.isClosed) return;
+    if (connection.identity === identity && connection.owner !== null) return;
+    connection.port.identify(connection, identity);
+  }
+
+  #accept(port: Port, socket: Socket): void {
+    const address = socket.remoteAddress;
+    // Without an address, the client has already reset the connection.
+    if (address === undefined || socket.destroyed) {
+      socket.destroy();
+      return;
+    }
+    const endpoints = endpointsOf(socket);
+    const connection = { port, socket, address, identity: null, owner: null, isClosed: false };
+    this.#byEndpoints.set(endpoints, connection);
+    port.accept(connection);
+    socket.once("close", () => {
+      if (this.#byEndpoints.get(endpoints) === connection) this.#byEndpoints.delete(endpoints);
+      port.remove(connection);
+      connection.isClosed = true;
+    });
+  }
+
+  #adopt(socket: Socket): Connection | undefined {
+    const connection = this.#byEndpoints.get(endpointsOf(socket));
+    if (connection === undefined) return undefined;
+    connection.socket = socket;
+    this.#bySocket.set(socket, connection);
+    return connection;
+  }
+}

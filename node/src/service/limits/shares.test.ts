@@ -1,0 +1,110 @@
+/** One client uses all that it can get of a shared limit, and another one is still served. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { makeApi, until } from "../../../testing/api/http/api.ts";
+import { ReplicaError } from "../../replica/index.ts";
+import { codeOf } from "../api-error.ts";
+import type { Caller } from "../gate.ts";
+import { QUERIES_PER_CLIENT_MAX } from "../lease/leases.ts";
+import { REMOVALS_MAX } from "../lease/locks.ts";
+
+async function open(...flags: readonly string[]) {
+  const api = await makeApi(...flags);
+  const { service } = api.setup;
+  const callerOf = (subject: string): Caller => ({
+    identity: service.gate.authenticate(api.bearer(undefined, subject), null),
+    deadlineMs: 5000,
+  });
+  return {
+    ...{ service, memory: api.node.memory, greedy: callerOf("greedy"), quiet: callerOf("quiet") },
+    [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
+  };
+}
+
+test("one client gets four fifths of the leases, from whichever addresses", async () => {
+  await using store = await open("--limits.leasesMax=10");
+  const { service, greedy, quiet } = store;
+  const grant = (id: number) =>
+    service.leases.grant({ ...greedy, peer: { remoteAddress: `10.0.0.${id}` } }, BigInt(id), 9000);
+  for (let id = 1; id <= 8; id += 1) await grant(id);
+  await assert.rejects(grant(9), { code: "TOO_MANY_LEASES", message: /has its share/ });
+  await service.leases.revoke(quiet, 1n);
+  await grant(9);
+  for (const id of [11n, 12n]) await service.leases.grant(quiet, id, 9000);
+});
+
+test("one client's writes leave space in the replica's queue", async () => {
+  await using store = await open("--replica.proposalBytesMax=1500000");
+  const { service, memory, greedy, quiet } = store;
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const put = { type: "put", key: Buffer.from("k"), value: Buffer.alloc(100_000) } as const;
+  const writes = [...Array<Caller>(10).fill(greedy), quiet].map((caller) =>
+    service.keys.write(caller, { ...put, condition: { type: "none" } }),
+  );
+  await nextTurn();
+  assert.equal(memory.waiting, 3);
+  gate.resolve();
+  await Promise.all(writes);
+});
+
+test("one client's renewals leave space in the replica's queue", async (t) => {
+  await using store = await open();
+  const { service, memory, greedy, quiet } = store;
+  await service.leases.grant(greedy, 1n, 9000);
+  const leader = Promise.withResolvers<number>();
+  const { mock } = t.mock.method(memory, "lease", () => leader.promise);
+  const ids = Array<bigint>(QUERIES_PER_CLIENT_MAX).fill(1n);
+  const renewals = [greedy, greedy].map((caller) => service.leases.renewAll(caller, ids));
+  renewals.push(service.leases.renewAll(quiet, [1n]));
+  await until(() => mock.callCount() > QUERIES_PER_CLIENT_MAX);
+  assert.equal(mock.callCount(), QUERIES_PER_CLIENT_MAX + 1);
+  leader.resolve(9000);
+  await Promise.all(renewals);
+});
+
+test("a transaction doesn't wait for another client's that compares the same value", async () => {
+  await using store = await open();
+  const { service, memory, greedy, quiet } = store;
+  const key = Buffer.from("k");
+  const put = { type: "put", key, value: key, returnsPrevious: false } as const;
+  const range = { start: key, end: null };
+  const comparisons = [{ range, target: "value", operator: "=", operand: key }] as const;
+  const request = { comparisons, success: [put], failure: [put] };
+  const run = (caller: Caller) => service.transactions.run(caller, request, async () => "OK");
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const slow = run(greedy);
+  await until(() => memory.waiting === 1);
+  memory.gate = Promise.resolve();
+  assert.equal(await run(quiet), "OK");
+  gate.resolve();
+  await slow;
+});
+
+test("one client's failed lock calls don't keep another's key from being removed", async (t) => {
+  await using store = await open();
+  const { service, greedy, quiet } = store;
+  const removals = Promise.withResolvers<never>();
+  const removers: unknown[] = [];
+  const unknown = new ReplicaError("OUTCOME_UNKNOWN", "the deadline has passed");
+  // The join fails, and the removal that follows doesn't end.
+  service.transactions.run = () => Promise.reject(unknown);
+  t.mock.method(store.memory, "propose", () => removals.promise);
+  const { authorize } = Object(service.gate);
+  Object(service.gate).authorize = (caller: Caller, ...rest: unknown[]) => {
+    removers.push(caller.identity);
+    return authorize.call(service.gate, caller, ...rest);
+  };
+  const contender = { name: Buffer.from("job"), lease: 1n, value: null };
+  const { signal } = new AbortController();
+  const calls = [...Array<Caller>(REMOVALS_MAX).fill(greedy), quiet].map((caller) =>
+    service.locks.acquire({ caller: () => caller, signal }, contender).catch(codeOf),
+  );
+  await nextTurn();
+  assert.equal(removers.length, (REMOVALS_MAX * 4) / 5 + 1);
+  assert.equal(removers.at(-1), quiet.identity);
+  removals.reject(new ReplicaError("SHUTTING_DOWN", "the test has ended"));
+  await Promise.all(calls);
+});
