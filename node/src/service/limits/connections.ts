@@ -3,8 +3,8 @@
  * new connection is always accepted, and at the limit it displaces another one.
  *
  * A connection is anonymous until a request on it is authenticated. Anonymous connections displace
- * only each other, and some always fit, even beyond the limit. An authenticated connection displaces
- * one of the client that has the most.
+ * only each other, and some always fit, even beyond the limit. An authenticated connection
+ * displaces one of the client that has the most.
  */
 import type { Server, Socket } from "node:net";
 import type { Identity } from "../authorization.ts";
@@ -121,7 +121,7 @@ class Port {
 
   /**
    * Returns an idle connection of a client that has more than `owner`, and over half as many as any
-   * other. Otherwise it returns an idle one of `owner`, or the newest of a client that has far more.
+   * other. Otherwise it returns an idle one of `owner`, or the newest of a client with far more.
    */
   #displacedBy(owner: string): Connection | undefined {
     const own = this.#owned.of(owner);
