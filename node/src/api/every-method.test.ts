@@ -43,6 +43,7 @@ async function start(users: Readonly<Record<string, object>>, ...flags: readonly
   const directory = makeDirectory();
   const path = directory.write("policies", policiesOf(users));
   const node = await startApis(`--auth.policiesFile=${path}`, ...flags);
+  node.auth.followQuotas((quotas) => node.setup.service.quotas.follow(quotas));
   return {
     ...node,
     memory: node.setup.service.memory,
@@ -69,12 +70,6 @@ function sampleOf(samples: Readonly<Record<string, Sample | null>>, { name }: En
   const sample = samples[name.startsWith("/") ? name.slice(name.lastIndexOf("/") + 1) : name];
   assert.ok(sample !== undefined, `add a sample request of ${name} to this test`);
   return sample;
-}
-
-function send(node: TestNode, endpoint: Endpoint, token: string | null, sample: Sample): OpenCall {
-  const path = "path" in sample ? sample.path : undefined;
-  const call = node.open(endpoint, token, { path }).send(sample);
-  return endpoint.rules.streams === "both" ? call : call.end();
 }
 
 async function outcomeOf(call: OpenCall): Promise<string> {
@@ -111,7 +106,7 @@ test("unfinished calls without permissions leave memory for logins and writes", 
       const sample = login.method
         ? { message: credentials }
         : { body: JSON.stringify(credentials) };
-      assert.match(await outcomeOf(send(node, login, null, sample)), /^200.*eyJ/s, endpoint.title);
+      assert.match(await outcomeOf(node.call(login, null, sample)), /^200.*eyJ/s, endpoint.title);
     }
     assert.equal(node.memory.uploads.bytes + node.memory.streams.bytes, 0, endpoint.title);
     for (const call of calls) call.close();
@@ -131,7 +126,7 @@ test("a request that doesn't arrive in time is rejected, and its memory is freed
 test("a call with too many headers doesn't end another call on its connection", async () => {
   await using node = await start({});
   const [watch = assert.fail()] = named("/Watch");
-  const watching = send(node, watch, node.bearer(), { message: watchOf("a", "") });
+  const watching = node.call(watch, node.bearer(), { message: watchOf("a", "") });
   void watching.read();
   await watching.head;
   const headers = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`x-${at}`, "1"]));
@@ -214,7 +209,7 @@ test("what a stream's client hasn't read counts against the memory budget", asyn
   await fill(node);
   const heldBytes = (): number => node.memory.responses.bytes + node.memory.watches.bytes;
   for (const { endpoint, sample } of sending) {
-    const call = send(node, endpoint, node.bearer(), sample);
+    const call = node.call(endpoint, node.bearer(), sample);
     await call.head;
     await until(() => heldBytes() > 200_000);
     call.close();
@@ -229,7 +224,7 @@ test("streams send no faster than their client's byte rate, however many it open
   for (const [at, { endpoint, sample }] of sending.entries()) {
     const token = await node.logIn(`u${at}`);
     const calls = [token, token, token, node.bearer()].map((one) =>
-      send(node, endpoint, one, sample),
+      node.call(endpoint, one, sample),
     );
     for (const call of calls) void call.read();
     const [unlimited = assert.fail()] = calls.splice(-1);
@@ -266,7 +261,7 @@ for (const [change, after] of [
     await using node = await start({ app: {} });
     await fill(node);
     const token = await node.logIn("app");
-    const calls = sending.map(({ endpoint, sample }) => send(node, endpoint, token, sample));
+    const calls = sending.map(({ endpoint, sample }) => node.call(endpoint, token, sample));
     await Promise.all(calls.map(({ head }) => head));
     await node.setPolicies(after);
     await put(node, "big/0", "new secret");
@@ -283,7 +278,7 @@ for (const [change, after] of [
 test("a removed user's stream serves no further request", async () => {
   await using node = await start({ app: {} });
   const token = await node.logIn("app");
-  const calls = responding.map((endpoint) => send(node, endpoint, token, { message: {} }));
+  const calls = responding.map((endpoint) => node.call(endpoint, token, { message: {} }));
   await Promise.all(calls.map(({ head }) => head));
   await node.setPolicies({});
   await Promise.all(calls.map((call) => call.send({ message: {} }).read()));
@@ -318,7 +313,7 @@ test("no method lets a writer exceed a quota", async () => {
     if (access === "admin" || !mutates || endpoint.name.includes("/v1/leases")) continue;
     const sample = sampleOf(writeSamples, endpoint);
     if (sample === null) continue;
-    const outcome = await outcomeOf(send(node, endpoint, node.bearer(), sample));
+    const outcome = await outcomeOf(node.call(endpoint, node.bearer(), sample));
     assert.match(outcome, /QUOTA_EXCEEDED|database space exceeded/, endpoint.title);
   }
 });

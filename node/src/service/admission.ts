@@ -7,8 +7,9 @@
  * 3. Each message waits for its client's turn, and is authorized under the current policies.
  * 4. A rejection is recorded in the audit log.
  *
- * Nothing here knows a connection: a proxy puts the calls of many clients on one.
+ * No decision depends on a call's connection, because a proxy puts many clients' calls on one.
  */
+import type { Socket } from "node:net";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../config/index.ts";
 import type { ApiError } from "./api-error.ts";
@@ -16,6 +17,7 @@ import { type Audit, type Peer, recordRejection } from "./audit.ts";
 import type { ClientCertificate, Identity, Permission } from "./authorization.ts";
 import type { Caller, Gate } from "./gate.ts";
 import type { Clients, ClientUsage } from "./limits/clients.ts";
+import type { Connections } from "./limits/connections.ts";
 import type { FairShares } from "./limits/fair-shares.ts";
 import type { MemoryBudget, MemoryClient, MemoryKind } from "./limits/memory-budget.ts";
 import type { Rate, Waits } from "./limits/rate.ts";
@@ -54,6 +56,7 @@ export interface CallSource {
   /** Counts only without that header. */
   readonly certificate: ClientCertificate | null;
   readonly peer: Peer;
+  readonly socket: Socket;
   /** Makes the client reconnect, with its next certificate. Returns the error to report. */
   rejectCertificate(error: unknown): unknown;
   /** Cuts the call off, because another one needs its memory. */
@@ -63,6 +66,7 @@ export interface CallSource {
 export interface AdmissionPorts {
   readonly gate: Gate;
   readonly clients: Clients;
+  readonly connections: Connections;
   readonly shares: FairShares;
   readonly memory: MemoryBudget;
   readonly audit: Audit | null;
@@ -141,12 +145,13 @@ export class AdmittedCall {
     this.#rules = rules;
     this.#source = source;
     if (rules.access === "public") return;
-    const { gate, clients } = shared;
+    const { gate, clients, connections } = shared;
     try {
       this.#version = gate.version;
       const identity = this.#authenticate();
       this.identity = identity;
       this.owner = gate.hasVerb(identity, null) ? identity : null;
+      if (this.owner !== null) connections.identified(source.socket, identity);
       this.#isInFlight = this.owner !== null && !rules.isOpenEnded;
       // Forbidden requests count too, or a client could send them without limit.
       this.#usage = clients.enter(identity, this.#isInFlight);

@@ -333,6 +333,7 @@ export class AuditedReplica implements ReplicaPort {
       return result;
     } catch (error) {
       this.#recordError(write, error);
+      markRecorded(error);
       throw error;
     } finally {
       reservation.release();

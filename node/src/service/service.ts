@@ -28,10 +28,12 @@ import { Transactions } from "./kv/transactions.ts";
 import { Leases } from "./lease/leases.ts";
 import { Locks } from "./lease/locks.ts";
 import { Clients, type ClientsPorts } from "./limits/clients.ts";
+import { Connections } from "./limits/connections.ts";
 import { FairShares } from "./limits/fair-shares.ts";
 import { MemoryBudget } from "./limits/memory-budget.ts";
 import { Quotas } from "./limits/quotas.ts";
 import { Scheduler } from "./limits/scheduler.ts";
+import { storeUsageOf } from "./limits/store-usage.ts";
 import { WatchBuffers } from "./limits/watch-buffers.ts";
 import type { Sealer } from "./sealer.ts";
 import { Freshness } from "./watch/freshness.ts";
@@ -93,6 +95,8 @@ export class Service {
   >;
   /** What each client uses, for the metrics. */
   readonly clients: Clients;
+  /** Limits the connections of each port. */
+  readonly connections: Connections;
   readonly quotas: Quotas;
   readonly keys: Keys;
   readonly transactions: Transactions;
@@ -127,13 +131,17 @@ export class Service {
     const nowMs = (): number => performance.now();
     const shares = new FairShares(nowMs);
     this.clients = new Clients({ requestsInFlightMax, shares, nowMs, log: ports.log });
+    this.connections = new Connections(limits.connectionsMax);
     const audit = ports.audit ?? null;
     const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients, shards });
     this.gate = gate;
-    const admitting = { gate, shares, audit, clients: this.clients, memory: this.memory };
-    this.admission = new Admission(admitting);
-    this.quotas = new Quotas(ports.usage ?? noUsage);
-    const writer = new IdempotentWriter(sealer, tasks, this.quotas);
+    const { clients, connections, memory } = this;
+    this.admission = new Admission({ gate, shares, audit, clients, connections, memory });
+    this.quotas = new Quotas(
+      storeUsageOf(ports.usage ?? noUsage, node, () => shards?.current() ?? null),
+    );
+    const queueBytes = Math.min(config.raft.uncommittedBytesMax, config.replica.proposalBytesMax);
+    const writer = new IdempotentWriter({ sealer, tasks, quotas: this.quotas, queueBytes });
     this.leases = new Leases(gate, {
       writer,
       limits,
@@ -141,13 +149,13 @@ export class Service {
       memory: this.memory,
       shards,
     });
-    const { memory, quotas } = this;
+    const { quotas } = this;
     const counts = createCountCache();
     const shared = { sealer, writer, tasks, limits, memory, counts, leases: this.leases };
     this.keys = new Keys(gate, shared);
     this.transactions = new Transactions(gate, { ...shared, quotas });
     this.freshness = new Freshness(node, config);
-    const { clients, freshness, keys, transactions } = this;
+    const { freshness, keys, transactions } = this;
     this.watches = new Watches({
       applied: node.applied,
       shards,

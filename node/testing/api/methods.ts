@@ -125,6 +125,8 @@ export interface Options {
 /** Both ports of a node. All calls on etcd's port share one connection, as behind a proxy. */
 export interface TestNode extends TestApi {
   open(endpoint: Endpoint, authorization: string | null, options?: Options): OpenCall;
+  /** Opens a call and sends a request. It ends the request unless more can follow. */
+  call(endpoint: Endpoint, authorization: string | null, sample: Sample): OpenCall;
 }
 
 export async function startApis(...flags: readonly string[]): Promise<TestNode> {
@@ -166,6 +168,11 @@ export async function startApis(...flags: readonly string[]): Promise<TestNode> 
   return {
     ...api,
     open,
+    call: (endpoint, authorization, sample) => {
+      const path = "path" in sample ? sample.path : undefined;
+      const call = open(endpoint, authorization, { path }).send(sample);
+      return endpoint.rules.streams === "both" ? call : call.end();
+    },
     [Symbol.asyncDispose]: async () => {
       session.destroy();
       await server.close();

@@ -121,6 +121,7 @@ export class GrpcServer {
     this.#listener = new Listener(setup, {
       headerNames,
       frames: service.scheduler.frames,
+      connections: service.connections,
       // As with etcd: clients send a share of their calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;

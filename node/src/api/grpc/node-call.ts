@@ -92,6 +92,10 @@ export class StreamSource implements CallSource {
     return new GrpcError(statusCodes.unavailable, detail);
   }
 
+  get socket(): Origin["socket"] {
+    return this.#origin.socket;
+  }
+
   evict(): void {
     this.#stream.abort();
   }

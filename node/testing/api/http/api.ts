@@ -106,6 +106,7 @@ export async function makeApiWith(
   const service = new Service({
     peers,
     history: noHistory,
+    usage: node.memory,
     node,
     authorizer: auth.authorizer,
     sealer: makeSealer(),
