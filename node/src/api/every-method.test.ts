@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { generatePassword } from "../../../client/src/password.ts";
+import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { bytes, putOf, watchOf } from "../../testing/api/grpc/requests.ts";
 import { until } from "../../testing/api/http/api.ts";
 import {
@@ -92,12 +93,12 @@ test("a token without the method's verb is rejected before the body has arrived"
 });
 
 test("unfinished calls without permissions leave memory for logins and writes", async () => {
-  await using node = await start({ app: {} }, "--limits.memoryBudgetBytes=2097152");
+  await using node = await start({ app: {} }, "--limits.memoryBudgetBytes=4194304");
   const credentials = { name: "app", password };
   for (const endpoint of endpoints.filter(({ rules }) => /public|token/.test(rules.access))) {
     const token = endpoint.rules.access === "public" ? null : node.bearer([]);
-    // Together, they exceed the 32 KiB that such clients can hold.
-    const calls = Array.from({ length: 36 }, () =>
+    // Together, they exceed the 64 KiB that such clients can hold.
+    const calls = Array.from({ length: 70 }, () =>
       node.open(endpoint, token, unfinished).begin(999),
     );
     if (endpoint.api !== "http" || endpoint.verb === "POST")
@@ -119,7 +120,7 @@ test("a request that doesn't arrive in time is rejected, and its memory is freed
   const withBody = endpoints.filter(({ verb }) => verb === "POST" || verb === "PUT");
   const calls = withBody.map((one) => node.open(one, node.bearer(), unfinished).begin(500));
   for (const [at, outcome] of (await Promise.all(calls.map(outcomeOf))).entries())
-    assert.match(outcome, /REQUEST_TIMEOUT/, withBody[at]?.title);
+    assert.match(outcome, /REQUEST_TIMEOUT/, `${withBody[at]?.title}`);
   await until(() => node.memory.uploads.bytes === 0);
 });
 
@@ -139,7 +140,8 @@ test("a call with too many headers doesn't end another call on its connection", 
   assert.ok(!watching.hasEnded);
 });
 
-test("each call counts against its client's rate, and each rejection is audited", async (t) => {
+test("each call counts against its client's rate, and each rejection is audited", async () => {
+  useLoopClock();
   using directory = makeDirectory();
   const file = join(directory.path, "audit.log");
   const limits = { requestsPerSecond: 1 };
@@ -147,8 +149,6 @@ test("each call counts against its client's rate, and each rejection is audited"
   const path = directory.write("policies", JSON.stringify({ policies }));
   {
     await using node = await startApis(`--audit.file=${file}`, `--auth.policiesFile=${path}`);
-    // The first request's allowance doesn't return during the test.
-    t.mock.method(performance, "now", () => 0);
     for (const [at, endpoint] of guarded.entries()) {
       const token = node.bearer(undefined, `client-${at}`);
       await node.send({ method: "GET", url: "/v1/access", headers: { authorization: token } });
@@ -223,12 +223,11 @@ test("streams send no faster than their client's byte rate, however many it open
   await fill(node);
   for (const [at, { endpoint, sample }] of sending.entries()) {
     const token = await node.logIn(`u${at}`);
-    const calls = [token, token, token, node.bearer()].map((one) =>
-      node.call(endpoint, one, sample),
-    );
-    for (const call of calls) void call.read();
-    const [unlimited = assert.fail()] = calls.splice(-1);
-    await unlimited.head;
+    const first = node.call(endpoint, token, sample);
+    const unlimited = node.call(endpoint, node.bearer(), sample);
+    for (const call of [first, unlimited]) assert.equal(await call.head, "200");
+    const calls = [first, ...[1, 2].map(() => node.call(endpoint, token, sample))];
+    for (const call of [...calls, unlimited]) void call.read();
     await proclaim(node, endpoint);
     await until(() => unlimited.received.length >= VALUES * VALUE_BYTES);
     const receivedBytes = calls.reduce((sum, { received }) => sum + received.length, 0);
@@ -297,11 +296,11 @@ const writeSamples: Readonly<Record<string, Sample | null>> = {
   Lock: { message: { name: bytes("full") } },
   Campaign: { message: { name: bytes("full"), value: bytes("x") } },
   Proclaim: { message: { leader, value: bytes("x".repeat(1000)) } },
-  "PUT /v1/kv/*": { path: "/v1/kv/full/a", body: "x" },
+  "PUT /v1/kv/{key}": { path: "/v1/kv/full/a", body: "x" },
   "POST /v1/batch": { body: JSON.stringify({ operations: [operation] }) },
   "POST /v1/txn": { body: JSON.stringify({ success: [operation] }) },
   ...{ DeleteRange: null, Unlock: null, Resign: null, LeaseGrant: null, LeaseRevoke: null },
-  ...{ "DELETE /v1/kv/*": null, "DELETE /v1/kv": null },
+  ...{ "DELETE /v1/kv/{key}": null, "DELETE /v1/kv": null },
 };
 
 test("no method lets a writer exceed a quota", async () => {

@@ -92,7 +92,7 @@ test("no call does anything for a caller without the right to it", async () => {
   const { service } = api.setup;
   assert.deepEqual(methodsOf(service).sort(), Object.keys(calls).sort());
   const elsewhere = api.bearer([{ prefix: "b/", verbs: ["read", "write"] }]);
-  const identity = service.gate.authenticate(elsewhere, "read");
+  const identity = service.gate.authenticate(elsewhere);
   const before = api.node.memory.store.summary;
   for (const [name, call] of Object.entries(calls)) {
     for (const [caller, code] of [
@@ -124,7 +124,7 @@ test("a token that practically never ends says so with the last date there is", 
 test("only callers who may write something can change leases", async () => {
   await using api = await makeApi();
   const { leases, gate } = api.setup.service;
-  const reader = gate.authenticate(api.bearer([{ prefix: "", verbs: ["read"] }]), "read");
+  const reader = gate.authenticate(api.bearer([{ prefix: "", verbs: ["read"] }]));
   for (const [identity, code] of [
     [reader, "FORBIDDEN"],
     [null, "UNAUTHENTICATED"],
@@ -145,7 +145,7 @@ test("only callers who may write something can change leases", async () => {
 test("every write encrypts its values, and every read decrypts them", async () => {
   await using api = await makeApi();
   const { service } = api.setup;
-  const caller = { identity: service.gate.authenticate(api.bearer(), "write"), deadlineMs: 1000 };
+  const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 1000 };
   const value = bytes("plain text");
   await service.keys.write(caller, { type: "put", key, value, condition: always });
   const other = bytes("a/2");
@@ -168,7 +168,7 @@ test("every write encrypts its values, and every read decrypts them", async () =
 test("a page can't begin before the range that was authorized", async () => {
   await using api = await makeApi();
   const { service } = api.setup;
-  const caller = { identity: service.gate.authenticate(api.bearer(), "read"), deadlineMs: 1000 };
+  const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 1000 };
   const outside = service.keys.range(caller, { ...page, from: bytes("a") }, async () => null);
   await assert.rejects(outside, /before its range/);
 });

@@ -82,8 +82,8 @@ export class OpenCall {
     else {
       const codec = Object(method?.codecs[0]);
       const message = codec.encode({ ...codec.decode(new Uint8Array(0)), ...sample.message });
-      const json = new JsonWriter(codec);
-      this.#request.write(api === "grpc" ? frame(message) : json.push(message) + json.closing);
+      const json = api === "grpc" ? null : new JsonWriter(codec);
+      this.#request.write(json === null ? frame(message) : json.push(message) + json.closing);
     }
     return this;
   }
@@ -135,7 +135,8 @@ export async function startApis(...flags: readonly string[]): Promise<TestNode> 
   const http = await api.server.listen("127.0.0.1:0");
   const address = await server.listen("127.0.0.1", 0);
   const session: ClientHttp2Session = connect(`http://${address}`, { maxSessionMemory: 1000 });
-  session.on("error", () => undefined).setLocalWindowSize(2 ** 30);
+  await once(session.on("error", () => undefined), "connect");
+  session.setLocalWindowSize(2 ** 30);
   const open: TestNode["open"] = (endpoint, authorization, options = {}) => {
     const { verb, path } = { ...endpoint, path: options.path ?? endpoint.path };
     const type = endpoint.api === "grpc" ? "application/grpc" : "application/json";

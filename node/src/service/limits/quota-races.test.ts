@@ -20,7 +20,7 @@ async function open(quota: { readonly keys?: number; readonly bytes?: number }) 
   const { service } = api.setup;
   const { memory } = api.node;
   service.quotas.follow([{ prefix: "q/", ...quota }]);
-  const caller = { identity: service.gate.authenticate(api.bearer(), null), deadlineMs: 5000 };
+  const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 5000 };
   return {
     ...{ service, memory, caller, [Symbol.asyncDispose]: () => api[Symbol.asyncDispose]() },
     set: (key: string, length = 1) =>

@@ -13,7 +13,7 @@ async function open(...flags: readonly string[]) {
   const api = await makeApi(...flags);
   const { service } = api.setup;
   const callerOf = (subject: string): Caller => ({
-    identity: service.gate.authenticate(api.bearer(undefined, subject), null),
+    identity: service.gate.authenticate(api.bearer(undefined, subject)),
     deadlineMs: 5000,
   });
   return {

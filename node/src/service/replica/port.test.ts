@@ -55,7 +55,7 @@ async function runWorkload(): Promise<readonly string[]> {
     seen.push(body);
   }
   const { gate, watches } = api.setup.service;
-  const caller = { identity: gate.authenticate(api.bearer(), "read"), deadlineMs: 1000 };
+  const caller = { identity: gate.authenticate(api.bearer()), deadlineMs: 1000 };
   const range = { start: Buffer.from("a/"), end: Buffer.from("a0") };
   const watch = await watches.open(caller, { range, from: 1, only: null });
   for (const change of (await watch.next(caller)).changes) {
@@ -76,7 +76,7 @@ test("the service behaves the same when the port copies and delays every call", 
 test("a port that was authorized for reading rejects proposals", async () => {
   await using api = await makeApi();
   const gate = api.setup.service.gate as Gate;
-  const caller = { identity: gate.authenticate(api.bearer(), "write"), deadlineMs: 1000 };
+  const caller = { identity: gate.authenticate(api.bearer()), deadlineMs: 1000 };
   const key = Buffer.from("a");
   const ranges = [{ start: key, end: null }];
   const command = { type: "delete", key, condition: { type: "none" } } as const;
