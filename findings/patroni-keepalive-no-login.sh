@@ -4,7 +4,7 @@
 # Older versions of etcd didn't authenticate renewals (Patroni's pull requests 2332 and 3580). An
 # idle primary sends nothing else, so it loses its lock when its token expires. The server here
 # rejects every token. Seen: a grant causes 1 login, and a renewal 0.
-# node/src/api/grpc/node-call.ts works around it. Needs Debian 12 with python3.
+# Here, each use renews a token, so it doesn't matter. Needs Debian 12 with python3.
 set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT

@@ -28,7 +28,7 @@ export const contextFields = [
 ] as const;
 
 /** What `kv login` needs to know of the provider. */
-const loginFields = ["issuer", "clientId"] as const;
+const loginFields = ["issuer", "clientId", "scopes"] as const;
 
 /** What the global flags of the same names say, and how people sign in. */
 export type Context = Readonly<

@@ -13,7 +13,7 @@ const DEFAULT_NAME = "kvcluster";
 const SECRET_BYTES_MIN = 32;
 const TTL_SECONDS_MAX = 366 * 24 * 3600;
 const GRANTS_MAX = 64;
-/** The node rejects a longer one, and so do many proxies. */
+/** Many proxies reject a longer one. */
 const TOKEN_CHARS_MAX = 8192;
 
 export interface MintOptions {

@@ -1880,7 +1880,7 @@ components:
           description: A JWT that every node accepts
         ttlMs:
           type: integer
-          description: Time until the token expires
+          description: Time until the token expires, unless it's used
       title: LoginResponse
     LoginRequest:
       type: object

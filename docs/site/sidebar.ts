@@ -46,6 +46,7 @@ const groups: readonly Group[] = [
       "operations/conditions.md",
       "operations/*.md",
       "security.md",
+      "sign-in.md",
     ],
   },
   { text: "Runbooks", isCollapsed: true, pages: ["operations/runbooks/*.md"] },

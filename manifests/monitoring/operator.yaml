@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 4c4c91725d58148e051a9a8d8fafe442
+# chart 9a3361bd007709bf692052df5df99fa9
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

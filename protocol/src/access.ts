@@ -181,6 +181,8 @@ export interface SignInIssuer {
   readonly issuer: string;
   /** The console's OAuth client ID at this provider. */
   readonly clientId: string;
+  /** The scopes to ask for. Left out: the default ones of `signInScopes`. */
+  readonly scopes?: readonly string[];
 }
 
 /** Claims of a token, in the form in which policies match them. */

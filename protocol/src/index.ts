@@ -163,6 +163,7 @@ export {
 export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
 export { closeAfterUpload, closeOnInput } from "./rejected-upload.ts";
 export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
+export { signInScopes } from "./scopes.ts";
 export {
   type AuditInUse,
   type CertificateInUse,

@@ -68,7 +68,7 @@ export const loginRequestSchema: JsonSchema<LoginRequest> = schemaOf<LoginReques
 export interface LoginResponse {
   /** A JWT that every node accepts. */
   readonly token: string;
-  /** Time until the token expires. */
+  /** Time until the token expires, unless it's used. */
   readonly ttlMs: number;
 }
 
@@ -77,7 +77,7 @@ export const loginResponseSchema: JsonSchema<LoginResponse> = schemaOf<LoginResp
   Type.Object(
     {
       token: Type.String({ description: "A JWT that every node accepts" }),
-      ttlMs: Type.Integer({ description: "Time until the token expires" }),
+      ttlMs: Type.Integer({ description: "Time until the token expires, unless it's used" }),
     },
     { title: "LoginResponse" },
   ),

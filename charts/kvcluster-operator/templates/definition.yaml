@@ -813,6 +813,15 @@ spec:
                             description: Client ID of the web console at the issuer, so that people can sign in there.
                             minLength: 1
                             maxLength: 512
+                          consoleScopes:
+                            type: array
+                            description: Scopes that the web console asks for, besides `openid`. By default, it asks for `profile`, `email` and `groups` if the issuer offers them.
+                            maxItems: 16
+                            x-kubernetes-list-type: set
+                            items:
+                              type: string
+                              minLength: 1
+                              maxLength: 512
                           publicKey:
                             type: object
                             description: One public key in PEM.
@@ -1711,7 +1720,7 @@ spec:
                       properties:
                         loginLifetimeMs:
                           type: integer
-                          description: Lifetime of the token that a user gets for a password. Milliseconds.
+                          description: How long the token of a user's login stays valid without use. Milliseconds.
                           minimum: 2000
                           maximum: 86400000
                           format: int32

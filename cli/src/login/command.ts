@@ -20,6 +20,7 @@ import { loginPath, readLogin } from "./saved-login.ts";
 interface LoginFlags {
   readonly issuer?: string;
   readonly clientId?: string;
+  readonly scopes?: string;
 }
 
 /** @throws UsageError for clusters without a name, since the login is kept under it */
@@ -34,13 +35,16 @@ function contextNameOf({ flags, streams }: Session): string {
 function registrationOf(name: string, context: Context, flags: LoginFlags): Registration {
   assertNamed("--issuer", flags.issuer);
   assertNamed("--client-id", flags.clientId);
-  const { issuer = context.issuer, clientId = context.clientId } = flags;
+  assertNamed("--scopes", flags.scopes);
+  const { issuer = context.issuer, clientId = context.clientId, scopes = context.scopes } = flags;
   if ((context.tokenFile ?? context.secretFile ?? context.passwordFile) !== undefined) {
     throw new UsageError(
       `the context ${name} has a file with credentials; add another one to sign in`,
     );
   }
-  if (issuer !== undefined && clientId !== undefined) return { issuer, clientId };
+  if (issuer !== undefined && clientId !== undefined) {
+    return { issuer, clientId, ...(scopes !== undefined && { scopes }) };
+  }
   throw new UsageError(
     `the first login to ${name} needs --issuer, the identity provider's URL, and --client-id, ` +
       "the OAuth client ID of kv",
@@ -95,6 +99,11 @@ export function addLoginCommands(program: Command, streams: CliStreams): void {
     .description("sign in at your identity provider, with a code that you enter in a browser")
     .option("--issuer <url>", "the provider's URL; saved in the context")
     .option("--client-id <id>", "the OAuth client ID of kv; saved in the context")
+    .option(
+      "--scopes <list>",
+      "scopes to ask for, such as email,roles; saved in the context " +
+        "(default: profile, email and groups, if the provider offers them)",
+    )
     .addHelpText(
       "after",
       "\nExample:\n  kv --context prod login --issuer https://id.example.com --client-id kv",

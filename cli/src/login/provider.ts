@@ -4,6 +4,7 @@
  */
 
 import { KVClientError, pause } from "@kvcluster/client/internal";
+import { signInScopes } from "@kvcluster/protocol";
 import * as oauth from "oauth4webapi";
 
 export interface Registration {
@@ -11,6 +12,8 @@ export interface Registration {
   readonly issuer: string;
   /** The OAuth client ID of `kv`, and the audience of its ID tokens. */
   readonly clientId: string;
+  /** Separated by commas or spaces. Left out: the default ones of `signInScopes`. */
+  readonly scopes?: string;
 }
 
 export interface Tokens {
@@ -51,6 +54,7 @@ const advice: Readonly<Record<string, string>> = {
   expired_token: "the code has expired; run kv login again",
   invalid_client: "the provider doesn't know this client ID",
   invalid_grant: "the provider has ended this sign-in; run kv login again",
+  invalid_scope: "the provider rejects a scope; name those that it allows with --scopes",
   unauthorized_client: "the provider doesn't allow the device flow for this client ID",
 };
 
@@ -82,6 +86,35 @@ function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null):
     response;
   if (idToken !== undefined) return { idToken, refreshToken };
   throw new Error("the provider returned no ID token");
+}
+
+/** A provider may list a scope and still deny it to this client. Default ones are then dropped. */
+async function askForCode(
+  server: oauth.AuthorizationServer,
+  registration: Registration,
+): Promise<oauth.DeviceAuthorizationResponse> {
+  const client = clientOf(registration);
+  const supported = server.scopes_supported;
+  // Without it, most providers give no refresh token; some reject what they don't know.
+  const offline = (supported?.includes("offline_access") ?? true) ? ["offline_access"] : [];
+  const chosen = registration.scopes?.match(/[^\s,]+/g) ?? undefined;
+  const scopes = [...signInScopes(supported, chosen)];
+  for (;;) {
+    const response = await oauth.deviceAuthorizationRequest(
+      server,
+      client,
+      oauth.None(),
+      { scope: [...new Set([...scopes, ...offline])].join(" ") },
+      requestOptions(registration),
+    );
+    try {
+      return await oauth.processDeviceAuthorizationResponse(server, client, response);
+    } catch (error) {
+      const isScope = error instanceof oauth.ResponseBodyError && error.error === "invalid_scope";
+      if (!isScope || chosen !== undefined || scopes.length === 1) throw error;
+      scopes.pop();
+    }
+  }
 }
 
 /** The tokens, or how long the person still needs. */
@@ -118,18 +151,7 @@ export async function signIn(
 ): Promise<Tokens> {
   try {
     const server = await discover(registration);
-    const client = clientOf(registration);
-    // Without it, most providers give no refresh token; some reject what they don't know.
-    const isKnown = server.scopes_supported?.includes("offline_access") ?? true;
-    const scope = `openid${isKnown ? " offline_access" : ""}`;
-    const request = await oauth.deviceAuthorizationRequest(
-      server,
-      client,
-      oauth.None(),
-      { scope },
-      requestOptions(registration),
-    );
-    const device = await oauth.processDeviceAuthorizationResponse(server, client, request);
+    const device = await askForCode(server, registration);
     const { verification_uri: url, verification_uri_complete: complete = url } = device;
     await show({ url: complete, code: device.user_code });
     let interval = device.interval ?? INTERVAL_SECONDS;

@@ -3,7 +3,7 @@
  * only the page that asked for it can exchange for a token (PKCE, RFC 7636). The only file of the
  * console that knows OAuth.
  */
-import type { SignInIssuer } from "@kvcluster/protocol";
+import { type SignInIssuer, signInScopes } from "@kvcluster/protocol";
 import * as oauth from "oauth4webapi";
 import { HOME } from "../route.ts";
 import { decodeJson } from "./decode-response.ts";
@@ -51,7 +51,10 @@ function explain(error: unknown, { name }: SignInIssuer): Error {
         : error instanceof Error
           ? error.message
           : String(error);
-  return new Error(`Signing in with ${name} failed: ${why}`, { cause: error });
+  const isScope =
+    error instanceof oauth.AuthorizationResponseError && error.error === "invalid_scope";
+  const advice = isScope ? ". An administrator can choose the scopes with consoleScopes." : "";
+  return new Error(`Signing in with ${name} failed: ${why}${advice}`, { cause: error });
 }
 
 /** @returns where the browser has to go, and what to keep until it comes back */
@@ -62,7 +65,7 @@ export async function beginSignIn(
   try {
     // Browsers have no cryptography for others, and a token would be sent to the node in the open.
     if (!isSecureContext) throw new Error("the address of this page must begin with https://");
-    const { authorization_endpoint: endpoint } = await discover(about);
+    const { authorization_endpoint: endpoint, scopes_supported: supported } = await discover(about);
     if (endpoint === undefined) throw new Error("it has no authorization endpoint");
     const verifier = oauth.generateRandomCodeVerifier();
     const [state, nonce] = [oauth.generateRandomState(), oauth.generateRandomNonce()];
@@ -71,7 +74,7 @@ export async function beginSignIn(
       client_id: about.clientId,
       redirect_uri: redirectUri(),
       response_type: "code",
-      scope: "openid",
+      scope: signInScopes(supported, about.scopes).join(" "),
       code_challenge: await oauth.calculatePKCECodeChallenge(verifier),
       code_challenge_method: "S256",
       state,

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import type { Quota } from "@kvcluster/protocol";
 import type { AuthConfig, PeerTlsConfig, TlsConfig } from "../config/index.ts";
-import type { Authorizer } from "../service/index.ts";
+import type { Authorizer, LoginRenewals } from "../service/index.ts";
 import { readTextFile } from "./auth-files.ts";
 import { createTokenAuthorizer } from "./authorizer.ts";
 import {
@@ -25,10 +25,12 @@ import {
   type AuthRules,
   createVerifier,
   type VerifiedIdentity,
+  type Verifier,
   type VerifierCounters,
   type VerifierLimits,
 } from "./tokens/verifier.ts";
 import { createLogIn } from "./users/login.ts";
+import { keepRenewals, type StopSaving } from "./users/renewals-file.ts";
 import {
   loadWatched,
   type WatchCounters,
@@ -55,8 +57,12 @@ export interface AuthOptions {
   readonly nowMs: () => number;
 }
 
-/** Maximum length of a token in characters. It's well below the limit on all headers. */
-export const TOKEN_CHARS_MAX = 8192;
+/** Maximum length of a token. Tokens list groups, so it's the default limit on all headers. */
+export const TOKEN_CHARS_MAX = 32_768;
+
+/** A renewal reaches every node in two steps, which must fit into the default clock skew. */
+const LOGIN_SYNC_MS_MAX = 10_000;
+const LOGIN_SYNCS_PER_LIFETIME = 16;
 
 /** How long the new content of a file must stay the same before it's used. */
 const SETTLE_MS = 100;
@@ -93,6 +99,9 @@ type CertificateStats = WatchCounters & Pick<ServerCertificate, "notBefore" | "n
 /** Access control of a running node. */
 export interface Auth {
   readonly authorizer: Authorizer<VerifiedIdentity>;
+  readonly logins: LoginRenewals;
+  /** Loads the renewals of login tokens from a file, and saves them there from now on. */
+  keepLogins(path: string): Promise<StopSaving>;
   /** The first one proves this node to its peers; a peer may prove itself with any of them. */
   peerSecrets(): readonly Uint8Array[];
   /** Of the client port; null: it speaks plain HTTP. Watched once its user calls `start`. */
@@ -144,6 +153,7 @@ function limitsOf(config: AuthConfig): VerifierLimits {
   return {
     clockSkewSeconds: config.clockSkewMs / 1000,
     lifetimeSecondsMax: config.tokenLifetimeMaxMs === 0 ? null : config.tokenLifetimeMaxMs / 1000,
+    loginLifetimeMs: loginTtlMs(config),
     tokenCharsMax: TOKEN_CHARS_MAX,
     cachedTokensMax: config.tokenCacheMax,
   };
@@ -151,6 +161,15 @@ function limitsOf(config: AuthConfig): VerifierLimits {
 
 function loginTtlMs({ loginLifetimeMs, tokenLifetimeMaxMs }: AuthConfig): number {
   return Math.min(loginLifetimeMs, tokenLifetimeMaxMs || loginLifetimeMs);
+}
+
+function loginsOf(verifier: Verifier, { config, nowMs }: AuthOptions): LoginRenewals {
+  return {
+    intervalMs: Math.min(loginTtlMs(config) / LOGIN_SYNCS_PER_LIFETIME, LOGIN_SYNC_MS_MAX),
+    hasUsers: () => verifier.rules.policies.users.size > 0,
+    since: (cursor) => verifier.renewals.since(cursor),
+    merge: (renewals) => verifier.renewals.merge(renewals, nowMs()),
+  };
 }
 
 function isTls<T extends TlsConfig | PeerTlsConfig>(tls: T | undefined): tls is T {
@@ -201,9 +220,11 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
     });
   }
   // A timer, since no request of an idle node would do it.
-  const forgetting = setInterval(() => verifier.forgetHeaders(), RECENT_HEADERS_MS).unref();
+  const forgetting = setInterval(() => verifier.forgetOld(nowMs()), RECENT_HEADERS_MS).unref();
   return {
     authorizer: createTokenAuthorizer({ verifier, logIn, failures, nowMs }),
+    logins: loginsOf(verifier, options),
+    keepLogins: (path) => keepRenewals(verifier.renewals, { path, log, nowMs }),
     peerSecrets: () => peerSecrets.current(),
     certificate,
     peerCertificate,

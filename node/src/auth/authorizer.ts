@@ -101,7 +101,7 @@ export function createTokenAuthorizer(options: {
   return {
     authenticate: (authorization) => accept(verifier.verify(authorization, nowMs())),
     authenticateCertificate: (certificate) => accept(verifier.identify(certificate, nowMs())),
-    resume: (identity) => accept(verifier.resume(identity)),
+    resume: (identity) => accept(verifier.resume(identity, nowMs())),
     async logIn(request, address) {
       const outcome = await options.logIn(request, address);
       return "token" in outcome ? outcome : fail(outcome);
@@ -124,7 +124,9 @@ export function createTokenAuthorizer(options: {
     allows: (identity, permission) => findMissing(identity, permission) === null,
     rules: (filter) => effectiveRules(verifier.rules, filter),
     accessOf(identity) {
-      const { notAfterMs, grants } = identity;
+      const { login, grants } = identity;
+      const notAfterMs =
+        login === undefined ? identity.notAfterMs : verifier.renewals.notAfterMs(login);
       if (grants.length === 0) forbid(identity, "read", "grants nothing");
       return { notAfterMs, grants: grants.map(toGrant) };
     },

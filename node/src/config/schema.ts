@@ -229,6 +229,8 @@ const storageSchema = section({
 /** Algorithms that a key may be pinned to. */
 export const algorithms = [
   "HS256",
+  "HS384",
+  "HS512",
   "RS256",
   "RS384",
   "RS512",
@@ -257,6 +259,7 @@ const authKeySchema = section({
   issuer: plainText,
   audiences: Type.Array(plainText, { minItems: 1, maxItems: 16 }),
   consoleClientId: Type.Optional(plainText),
+  consoleScopes: Type.Optional(Type.Array(plainText, { maxItems: 16 })),
   grants: Type.Union([Type.Literal("trusted"), Type.Literal("policies")]),
   optional: Type.Optional(Type.Boolean()),
 });
@@ -269,8 +272,9 @@ const authSchema = section({
       "either `algorithm` and `file` (an HS256 secret of at least 32 bytes with mode 0600, or a " +
       "PEM public key), optionally with `keyId` (the tokens' `kid`); or a key set (RFC 7517) as " +
       "`jwksFile` or `jwksUrl`. `consoleClientId`, one of the audiences, enables sign-in to the " +
-      "web console at this issuer. With `optional: true`, the node starts even if it can't load " +
-      "the key, and loads it later. Use JSON in a variable or a flag.",
+      "web console at this issuer, and `consoleScopes` lists the scopes that it asks for. With " +
+      "`optional: true`, the node starts even if it can't load the key, and loads it later. Use " +
+      "JSON in a variable or a flag.",
     minItems: 1,
     maxItems: 32,
     unit: "",
@@ -287,7 +291,7 @@ const authSchema = section({
     default: 30_000,
   }),
   loginLifetimeMs: milliseconds(
-    "Lifetime of the token that a user gets for a password, up to `tokenLifetimeMaxMs`.",
+    "How long the token of a user's login stays valid without use, up to `tokenLifetimeMaxMs`.",
     { min: 2000, max: 86_400_000, default: 900_000 },
   ),
   tokenLifetimeMaxMs: milliseconds("Maximum lifetime of a token. 0 means no limit.", {

@@ -207,8 +207,12 @@ export class KvNode implements NodeService {
     serveAdmin: (handler) => {
       this.#adminHandler = handler;
     },
+    serveLogins: (handler) => {
+      this.#loginsHandler = handler;
+    },
   };
   #adminHandler: ShardsSetup["admin"];
+  #loginsHandler: ShardsSetup["logins"];
   #localPort: ShardsSetup["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
@@ -542,6 +546,7 @@ export class KvNode implements NodeService {
       keys,
       port: (writer) => this.#localPort(writer),
       admin: this.#adminHandler,
+      logins: this.#loginsHandler,
       backup: async (action, deadlineMs) => JSON.stringify(await this.backup(action, deadlineMs)),
       usage: () => usage.local(),
       openSnapshot: () => this.openSnapshot(),

@@ -37,7 +37,13 @@ import {
   type ShardAccess,
   shardingStats,
 } from "../service/index.ts";
-import { type DataDir, KEY_USE_FILE, openDataDir, type StorageTiming } from "../storage/index.ts";
+import {
+  type DataDir,
+  KEY_USE_FILE,
+  LOGINS_FILE,
+  openDataDir,
+  type StorageTiming,
+} from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
 import { version } from "./version.ts";
@@ -107,6 +113,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   });
   if ("haltedAs" in directory) return await startHalted(setup, { auth, audit }, directory);
   const encryption = await openKeys(setup, { auth, audit, directory });
+  const stopSavingLogins = await auth.keepLogins(join(directory.path, LOGINS_FILE));
   const usage = new NodeUsage();
   let metrics: Metrics | null = null;
   const node = new KvNode({
@@ -156,7 +163,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   return {
     httpAddress: servers.httpAddress,
     stop: async () => {
-      await stopAll({ node, auth, encryption, log }, servers);
+      await stopAll({ node, auth, encryption, log, stopSavingLogins }, servers);
       await audit?.close();
       clearInterval(keeping);
     },
@@ -232,6 +239,7 @@ async function serveReason(
 
 async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await Promise.all([api.close(), etcd?.close()]);
+  api.setup.service.logins.stop();
   await metrics.close();
 }
 
@@ -274,6 +282,7 @@ interface Parts {
   readonly node: KvNode;
   readonly auth: Auth;
   readonly encryption: Encryption;
+  readonly stopSavingLogins: () => Promise<void>;
 }
 
 interface Served {
@@ -295,6 +304,7 @@ function makeService(
   return new Service({
     node,
     authorizer: auth.authorizer,
+    logins: auth.logins,
     sealer,
     history,
     config,
@@ -321,6 +331,7 @@ async function startServers(
   { config, log }: NodeProcessSetup,
   { service, auth, metrics }: ServerParts,
 ): Promise<Servers & { readonly httpAddress: string }> {
+  service.logins.start();
   const { certificate } = auth;
   const api = createHttpServer({ service, config, metrics, logger: log, certificate });
   const { host, port } = listenAddress(config.listen.metrics);
@@ -367,6 +378,8 @@ async function stopAll(parts: Parts & { readonly log: Logger }, servers: Servers
   }
   await Promise.all([servers.api.close(), servers.etcd?.close()]);
   await servers.api.setup.service.locks.idle();
+  servers.api.setup.service.logins.stop();
+  await parts.stopSavingLogins();
   await node.close();
   await servers.metrics.close();
   encryption.close();

@@ -36,8 +36,6 @@ export interface Identity {
   readonly limits?: ClientLimits;
   /** Set for a user. Identifies the password that it logged in with. */
   readonly credentialId?: string;
-  /** Set for a user. Its token's `exp` in milliseconds since 1970, without the allowed skew. */
-  readonly expiresAtMs?: number;
 }
 
 /** An action that a rule may allow. */
@@ -74,7 +72,7 @@ export interface ClientCertificate {
 /** Denies by default. All calls but `logIn` are on the hot path, so they are synchronous. */
 export interface Authorizer<I extends Identity = Identity> {
   /**
-   * Verifies a bearer token (RFC 6750 §2.1).
+   * Verifies a bearer token (RFC 6750 §2.1), and renews it if it's from a login.
    * @param authorization the `Authorization` header; undefined if there is none
    * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
    */
@@ -88,7 +86,7 @@ export interface Authorizer<I extends Identity = Identity> {
    */
   logIn(request: LoginRequest, address: string): Promise<LoginResponse>;
   /**
-   * Returns a user's identity with its current grants, even if its token has expired.
+   * Returns a user's identity with its current grants, and renews its token even if it has expired.
    * @throws ApiError TOKEN_INVALID if the user or its password has been removed
    */
   resume(identity: I): I;

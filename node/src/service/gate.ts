@@ -13,7 +13,7 @@ import type {
 } from "@kvcluster/protocol";
 import type { Member } from "../raft/index.ts";
 import type { ClientIdentity, NodeService, ReplicaPort, ReplicaService } from "../replica/index.ts";
-import type { AdminHandler, RoutedRequest, Shards } from "../shards/index.ts";
+import type { AdminHandler, RenewalPage, RoutedRequest, Shards } from "../shards/index.ts";
 import { identityOf } from "./admin/membership.ts";
 import { type AdminPort, type ReplicaAdmin, requireServing } from "./admin/port.ts";
 import { ApiError } from "./api-error.ts";
@@ -98,6 +98,8 @@ export interface ShardAccess {
   serve(port: (writer: ClientIdentity | null) => ReplicaPort): void;
   /** Sets the handler for forwarded requests of administrators, before the node starts. */
   serveAdmin?(handler: AdminHandler): void;
+  /** Sets the handler that tells other shards of renewed login tokens, before the node starts. */
+  serveLogins?(handler: (cursor: string) => RenewalPage): void;
 }
 
 /** The dependencies of the gate. */
@@ -210,6 +212,7 @@ export class Gate {
   /**
    * Authenticates the next step of a user's call. Clients can't replace the token of an open
    * stream, so the stream lasts as long as the password does. Its grants are the current ones.
+   * Each step renews the token.
    *
    * @param identity with which the call began
    * @returns null unless it's a user. Other tokens can't be revoked, so verify them again.

@@ -5,10 +5,12 @@
  */
 
 export type { Consistency, StaleLimit, StateAge } from "../replica/index.ts";
+export type { Renewal, RenewalPage } from "../shards/index.ts";
 export { type Backup, encodeBackup, encodeShardedBackup } from "./admin/backup.ts";
 export type { OwnHistory } from "./admin/cluster.ts";
 export type { BackupPort } from "./admin/continuous-backup.ts";
 export { type Health, type HealthPath, isHealthPath } from "./admin/health.ts";
+export { type LoginRenewals, renewalPageSchema } from "./admin/login-sync.ts";
 export type { PeerQueries, Scope } from "./admin/member-queries.ts";
 export { type ShardingStats, shardingStats } from "./admin/sharding.ts";
 export { ApiError, codeOf, toApiError } from "./api-error.ts";

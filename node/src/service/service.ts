@@ -12,6 +12,7 @@ import { type BackupPort, ContinuousBackup } from "./admin/continuous-backup.ts"
 import { EtcdMembers } from "./admin/etcd-members.ts";
 import { Health } from "./admin/health.ts";
 import { Imports } from "./admin/import.ts";
+import { type LoginRenewals, LoginSync } from "./admin/login-sync.ts";
 import { Maintenance } from "./admin/maintenance.ts";
 import { MemberQueries, noPeers, type PeerQueries } from "./admin/member-queries.ts";
 import { type PortCertificates, Security } from "./admin/security.ts";
@@ -56,6 +57,8 @@ export interface ServicePorts {
   /** Left out: this node doesn't route. */
   readonly shards?: ShardAccess | undefined;
   readonly backup?: BackupPort | undefined;
+  /** Left out: other nodes don't learn which login tokens are in use here. */
+  readonly logins?: LoginRenewals | undefined;
   readonly certificates?: PortCertificates;
 }
 
@@ -70,8 +73,8 @@ export interface PublicFacts {
 }
 
 function issuersOf({ auth }: Config): readonly SignInIssuer[] {
-  return auth.keys.flatMap(({ name, issuer, consoleClientId: clientId }) =>
-    clientId === undefined ? [] : [{ name, issuer, clientId }],
+  return auth.keys.flatMap(({ name, issuer, consoleClientId: clientId, consoleScopes: scopes }) =>
+    clientId === undefined ? [] : [{ name, issuer, clientId, ...(scopes && { scopes }) }],
   );
 }
 
@@ -113,6 +116,7 @@ export class Service {
   readonly maintenance: Maintenance;
   readonly backup: ContinuousBackup;
   readonly security: Security;
+  readonly logins: LoginSync;
   readonly health: Health;
   /** Unauthenticated. Exposes no secrets. */
   readonly facts: PublicFacts;
@@ -172,7 +176,8 @@ export class Service {
     this.maintenance = new Maintenance(gate, { ...ports, tasks });
     this.backup = new ContinuousBackup(gate, queries, ports.backup);
     this.security = new Security({ ...ports, queries, clients, nowMs: Date.now });
-    this.health = new Health(node, shards);
+    this.logins = new LoginSync(queries, ports);
+    this.health = new Health(node, shards, this.logins);
     this.facts = {
       nodeName: node.name,
       clusterId: () => gate.storeId,

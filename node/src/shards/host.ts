@@ -81,6 +81,7 @@ export class Host {
       readSnapshot: (request) => this.snapshots.read(request),
       closeSnapshot: async (pause) => this.snapshots.close(pause),
       backup: setup.backup ?? rejectAdmin,
+      logins: async (cursor) => setup.logins?.(cursor) ?? (await rejectAdmin()),
       adminRead: setup.admin ?? rejectAdmin,
       adminChange: setup.admin ?? rejectAdmin,
     };

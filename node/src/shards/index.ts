@@ -14,6 +14,8 @@ export type {
   ChannelAcceptor,
   ChannelHandlers,
   QuotaUsage,
+  Renewal,
+  RenewalPage,
   ShardAddress,
   ShardNetwork,
   ShardsSetup,

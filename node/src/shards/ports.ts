@@ -47,6 +47,24 @@ export interface QuotaUsage extends PrefixUsage {
 /** Executes an administrator's request that a node of any shard has authorized and forwarded. */
 export type AdminHandler = (request: Uint8Array, deadlineMs: number) => Promise<Uint8Array>;
 
+/** A login token that has been used, and is therefore valid for longer than it says. */
+export interface Renewal {
+  /** The token's `jti`. */
+  readonly id: string;
+  /** Identifies the password of its login. */
+  readonly credentialId: string;
+  /** Milliseconds since 1970. */
+  readonly untilMs: number;
+}
+
+/** The renewals that a node has learned of since a cursor. */
+export interface RenewalPage {
+  readonly renewals: readonly Renewal[];
+  /** For the next request to the same node. */
+  readonly cursor: string;
+  readonly hasMore: boolean;
+}
+
 export interface ShardsSetup {
   /** The number of this node's shard. */
   readonly shard: number;
@@ -70,6 +88,8 @@ export interface ShardsSetup {
   readonly admin?: AdminHandler | undefined;
   /** Serves the call `backup`. */
   readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
+  /** Serves the call `logins`. */
+  readonly logins?: ((cursor: string) => RenewalPage) | undefined;
   /** Of all records on this node, also those that its shard doesn't own. */
   usage(): readonly QuotaUsage[];
   /** Opens a backup of the local replica. */

@@ -13,7 +13,7 @@ export { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";
 export { type BackupSummary, isRestored, scanBackup } from "./backup-reader.ts";
 export { removeBookmark } from "./bookmark.ts";
 export { DataDir, openDataDir } from "./data-dir/data-dir.ts";
-export { KEY_USE_FILE, STANDBY_DIRECTORY } from "./data-dir/format.ts";
+export { KEY_USE_FILE, LOGINS_FILE, STANDBY_DIRECTORY } from "./data-dir/format.ts";
 export type { BuiltState, StateSource } from "./data-dir/restore-member.ts";
 export { chooseShard, type ShardChoice } from "./data-dir/restore-shard.ts";
 export {

@@ -14,7 +14,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AuthLog } from "../../src/auth/failures.ts";
-import type { Algorithm } from "../../src/auth/tokens/algorithms.ts";
+import type { PublicAlgorithm, SecretAlgorithm } from "../../src/auth/tokens/algorithms.ts";
 import type { AuthKeySpec } from "../../src/auth/tokens/keys.ts";
 import type { AuthConfig, AuthKeyConfig } from "../../src/config/index.ts";
 
@@ -61,16 +61,18 @@ export function makeRecordingLog(): RecordingLog {
 
 /** What a token is signed with: secret or private key, and the algorithm that is really used. */
 export type Signer =
-  | { readonly algorithm: "HS256"; readonly secret: Uint8Array }
-  | { readonly algorithm: Exclude<Algorithm, "HS256">; readonly privateKey: KeyObject };
+  | { readonly algorithm: SecretAlgorithm; readonly secret: Uint8Array }
+  | { readonly algorithm: PublicAlgorithm; readonly privateKey: KeyObject };
 
 function encode(value: object): string {
   return Buffer.from(JSON.stringify(value)).toString("base64url");
 }
 
 function signInput(input: string, signer: Signer): Buffer {
-  if (signer.algorithm === "HS256") {
-    return createHmac("sha256", signer.secret).update(input).digest();
+  if ("secret" in signer) {
+    return createHmac(`sha${signer.algorithm.slice(2)}`, signer.secret)
+      .update(input)
+      .digest();
   }
   const bytes = Buffer.from(input);
   const { algorithm, privateKey } = signer;
@@ -124,7 +126,7 @@ export interface TestKeyPair {
   readonly publicJwk: Readonly<Record<string, unknown>>;
 }
 
-function generatePair(algorithm: Exclude<Algorithm, "HS256">): {
+function generatePair(algorithm: PublicAlgorithm): {
   publicKey: KeyObject;
   privateKey: KeyObject;
 } {
@@ -142,7 +144,7 @@ function generatePair(algorithm: Exclude<Algorithm, "HS256">): {
   }
 }
 
-export function makeKeyPair(algorithm: Exclude<Algorithm, "HS256">): TestKeyPair {
+export function makeKeyPair(algorithm: PublicAlgorithm): TestKeyPair {
   const { publicKey, privateKey } = generatePair(algorithm);
   return {
     signer: { algorithm, privateKey },

@@ -12,6 +12,7 @@ import { makeSecret, makeSpec, nowMs, type Signer, type TestDirectory } from "./
 export const limits: VerifierLimits = {
   clockSkewSeconds: 30,
   lifetimeSecondsMax: null,
+  loginLifetimeMs: 900_000,
   tokenCharsMax: 8192,
   cachedTokensMax: 100,
 };

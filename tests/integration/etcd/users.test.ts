@@ -53,8 +53,8 @@ function etcdctlAs(cluster: TestCluster, user: string) {
   };
 }
 
-function connectTo(cluster: TestCluster, t: TestContext) {
-  const session: ClientHttp2Session = connect(`http://${cluster.nodes[0]?.etcdAddress}`);
+function connectTo(cluster: TestCluster, t: TestContext, node = 0) {
+  const session: ClientHttp2Session = connect(`http://${cluster.nodes[node]?.etcdAddress}`);
   t.after(() => session.destroy());
   const call = <A, B>(method: string, token: string, codecs: [Message<A>, Message<B>]) => {
     const headers = { ":method": "POST", "content-type": "application/grpc", token };
@@ -78,7 +78,7 @@ function connectTo(cluster: TestCluster, t: TestContext) {
 }
 
 test(
-  "streams and the connection of a login outlast the token, but not the user",
+  "streams and a token in use outlast the token's lifetime, but not the user",
   DEADLINE,
   onShared(async (cluster, t) => {
     const etcdctl = etcdctlAs(cluster, `app:${app}`);
@@ -94,10 +94,15 @@ test(
       );
       return watcher.output !== "" && renewer.output !== "";
     });
-    const [own, other] = [connectTo(cluster, t), connectTo(cluster, t)];
+    const [own, other] = [connectTo(cluster, t), connectTo(cluster, t, 1)];
+    const idle = await other.logIn("app", app);
     const { token } = await own.logIn("app", app);
-    await eventually("the token has expired", async () => (await other.statusWith(token)) === 16);
-    assert.equal(await own.statusWith(token), 0);
+    const endsAtMs = Date.now() + 1.25 * auth.loginLifetimeMs;
+    await eventually(
+      "the lifetime has passed",
+      async () => (await own.statusWith(token)) === 0 && Date.now() > endsAtMs,
+    );
+    assert.deepEqual([await other.statusWith(token), await own.statusWith(idle.token)], [0, 16]);
     assert.equal(await own.statusWith(token.replace("eyJ", "eyK")), 16);
     assert.equal((await other.logIn("app", token)).status, 3);
     renewer.output = "";
@@ -108,10 +113,7 @@ test(
     );
 
     await users("remove", "app");
-    await eventually(
-      "the connection is rejected",
-      async () => (await own.statusWith(token)) === 16,
-    );
+    await eventually("the token is rejected", async () => (await own.statusWith(token)) === 16);
     await eventually("the watch has ended", () => watcher.child.exitCode !== null);
     await eventually("the renewals have ended", () =>
       renewer.errors.includes("authentication failed"),

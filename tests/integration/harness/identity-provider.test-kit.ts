@@ -51,6 +51,13 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
     ],
     clientBasedCORS: (_context, origin) => origin === consoleAddress,
     features: { deviceFlow: { enabled: true }, revocation: { enabled: true } },
+    claims: { openid: ["sub"], email: ["email", "email_verified"], groups: ["groups"] },
+    // The ID token gets the claims of the requested scopes.
+    conformIdTokenClaims: false,
+    findAccount: (_context, sub) => ({
+      accountId: sub,
+      claims: () => ({ sub, email: `${sub}@example.com`, email_verified: true, groups: ["sre"] }),
+    }),
     ttl: { IdToken: tokenSeconds },
   });
   server.on("request", provider.callback());
@@ -65,7 +72,7 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
 
 export interface Trust {
   readonly cluster: TestCluster;
-  /** On every key, for the person `anna`. */
+  /** On every key, for the person `anna`, if her token has her group and a verified address. */
   readonly verbs: readonly Verb[];
   /** Of the configured key. */
   readonly key?: { readonly consoleClientId?: string };
@@ -79,7 +86,7 @@ export async function trustProvider(
   const [node] = cluster.nodes;
   assert.ok(node);
   const policiesFile = join(cluster.directory, "policies.json");
-  const match = { iss: issuer, sub: "anna" };
+  const match = { iss: issuer, sub: "anna", groups: "sre", email_verified: "true" };
   const policies = [{ name: "anna", match, grants: [{ prefix: "", verbs }] }];
   writeFileSync(policiesFile, JSON.stringify({ policies }));
   const audiences = [CLIENT_ID, CONSOLE_CLIENT_ID];

@@ -38,6 +38,7 @@ export const fullSpec: JsonObject = {
         issuer: "https://login.example",
         audiences: ["kv"],
         consoleClientId: "kv",
+        consoleScopes: ["email", "roles"],
         jwks: { configMapKeyRef: { name: "login", key: "jwks.json" } },
       },
       {

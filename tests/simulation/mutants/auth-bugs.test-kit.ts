@@ -40,7 +40,7 @@ export const authBugs: readonly Mutant[] = [
     edits: [
       {
         file: "auth/tokens/verifier.ts",
-        find: "    if (known !== undefined) return checkWindow(known, nowMs) ?? known;",
+        find: "    if (known !== undefined) return use(known, renewals, nowMs);",
         replace: "    if (known !== undefined) return known;",
       },
     ],
@@ -82,7 +82,7 @@ export const authBugs: readonly Mutant[] = [
     edits: [
       {
         file: "auth/tokens/signature.ts",
-        find: "  const pinned = ofIssuer.filter((key) => key.algorithm === token.algorithm);\n",
+        find: "  const pinned = ofIssuer.flatMap((key) => pinTo(token.algorithm, key));\n",
         replace: "  const pinned = ofIssuer;\n",
       },
       {

@@ -58,17 +58,6 @@ function authorizationOf(headers: RequestHeaders, origin: Origin): string | unde
   return `Bearer ${authorization}`;
 }
 
-/**
- * Patroni logs in again after any rejected call except a renewal (findings/ has a script).
- * An idle primary only renews and watches, so it would lose its lock for good. Its other calls,
- * including the open watch, therefore get no allowance for clock skew. They make it log in while
- * its renewals still work.
- */
-function expiresEarly(headers: RequestHeaders): boolean {
-  const isPatroni = headers.get("user-agent")?.startsWith("Patroni/") === true;
-  return isPatroni && headers.get(":path")?.endsWith("/keepalive") === false;
-}
-
 /** What all calls of a server share. */
 export interface Shared extends Pick<Call, "service" | "limits"> {
   readonly timeouts: TimeoutsConfig;
@@ -103,7 +92,6 @@ export class NodeCall implements Call {
   readonly #origin: Origin;
   readonly #authorization: string | undefined;
   readonly #isGrpc: boolean;
-  readonly #expiresEarly: boolean;
   /** Set by the server once it has authenticated the call. */
   owner: MemoryClient = null;
   #heldBytes = 0;
@@ -121,7 +109,6 @@ export class NodeCall implements Call {
     this.longDeadlineMs = askedMs === null ? requestMaxMs : this.deadlineMs;
     this.#origin = origin;
     this.#authorization = authorizationOf(headers, origin);
-    this.#expiresEarly = expiresEarly(headers);
     this.#isGrpc = headers.get("content-type")?.startsWith("application/grpc") === true;
   }
 
@@ -129,13 +116,10 @@ export class NodeCall implements Call {
     const { gate } = this.service;
     const { certificate } = this.#origin;
     if (this.#authorization !== undefined || certificate === null) {
-      const identity =
+      return (
         gate.resume(this.owner ?? this.#findLogin(), this.peer) ??
-        gate.authenticate(this.#authorization, null, this.peer);
-      if (this.#expiresEarly && Date.now() >= (identity.expiresAtMs ?? Number.POSITIVE_INFINITY)) {
-        throw new ApiError("TOKEN_EXPIRED", "The token has expired.");
-      }
-      return identity;
+        gate.authenticate(this.#authorization, null, this.peer)
+      );
     }
     try {
       return gate.authenticateCertificate(certificate, this.peer);

@@ -7,15 +7,41 @@ import type { KeyObject } from "node:crypto";
 import { type AuthAlgorithm, algorithms } from "../../config/index.ts";
 
 export type Algorithm = AuthAlgorithm;
+export type SecretAlgorithm = Extract<Algorithm, `HS${string}`>;
+export type PublicAlgorithm = Exclude<Algorithm, SecretAlgorithm>;
 
 const names: ReadonlySet<string> = new Set(algorithms);
 
-export function isAlgorithm(name: string): name is Algorithm {
+function isAlgorithm(name: string): name is Algorithm {
   return names.has(name);
 }
 
-/** RFC 7518 §3.2: at least as long as the hash. */
-export const HMAC_SECRET_BYTES_MIN = 32;
+export function isSecretAlgorithm(algorithm: Algorithm): algorithm is SecretAlgorithm {
+  return algorithm.startsWith("HS");
+}
+
+/** The length of the hash, which is also the least length of a secret (RFC 7518 §3.2). */
+export function hmacBytes(algorithm: SecretAlgorithm): number {
+  return Number(algorithm.slice(2)) / 8;
+}
+
+/** RFC 9864 §2.2: the names of EdDSA that include the curve, by Node's key type. */
+const edwardsNames: ReadonlyMap<unknown, string> = new Map([
+  ["ed25519", "Ed25519"],
+  ["ed448", "Ed448"],
+]);
+
+/** The algorithm that a token or a key means by `alg`; null if it isn't supported. */
+export function algorithmNamed(name: string): Algorithm | null {
+  if (name === "Ed25519" || name === "Ed448") return "EdDSA";
+  return isAlgorithm(name) ? name : null;
+}
+
+/** False if `alg` names another curve of EdDSA than that of the key. */
+export function fitsCurve(name: string, key: KeyObject): boolean {
+  return isAlgorithm(name) || name === edwardsNames.get(key.asymmetricKeyType);
+}
+
 /** RFC 7518 §3.3. */
 const RSA_BITS_MIN = 2048;
 /** FIPS 186-5 §5.1. With the exponent 1, a signature is the padded hash: anyone can sign. */
@@ -55,10 +81,7 @@ function checkCurve(algorithm: keyof typeof curves, key: KeyObject): string | nu
 }
 
 /** null when `key`, a public key, may verify under `algorithm`; else what is wrong. */
-export function checkPublicKey(
-  algorithm: Exclude<Algorithm, "HS256">,
-  key: KeyObject,
-): string | null {
+export function checkPublicKey(algorithm: PublicAlgorithm, key: KeyObject): string | null {
   switch (algorithm) {
     case "RS256":
     case "RS384":
@@ -72,9 +95,9 @@ export function checkPublicKey(
     case "ES512":
       return checkCurve(algorithm, key);
     case "EdDSA":
-      return key.asymmetricKeyType === "ed25519"
+      return edwardsNames.has(key.asymmetricKeyType)
         ? null
-        : `EdDSA needs an Ed25519 key, this is ${key.asymmetricKeyType ?? "unknown"}`;
+        : `EdDSA needs an Ed25519 or Ed448 key, this is ${key.asymmetricKeyType ?? "unknown"}`;
   }
 }
 
@@ -82,9 +105,12 @@ export function checkPublicKey(
 export function signatureBytes(algorithm: Algorithm, key: KeyObject): number {
   switch (algorithm) {
     case "HS256":
-      return 32;
-    case "ES256":
+    case "HS384":
+    case "HS512":
+      return hmacBytes(algorithm);
     case "EdDSA":
+      return key.asymmetricKeyType === "ed448" ? 114 : 64;
+    case "ES256":
       return 64;
     case "ES384":
       return 96;

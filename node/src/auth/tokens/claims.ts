@@ -69,7 +69,7 @@ function checkLifetime(
   return reject("lifetimeTooLong", `valid for ${lifetime} s, the limit is ${limit} s`);
 }
 
-/** Checks all claims, expiry last: only an otherwise valid token is reported as expired. */
+/** Checks all but the window, which is left to each use of the token (`checkWindow`). */
 export function checkClaims(
   claims: JsonObject,
   context: { readonly key: VerificationKey; readonly limits: ClaimLimits; readonly nowMs: number },
@@ -91,10 +91,10 @@ export function checkClaims(
   }
   const tooLong = checkLifetime(times, limits);
   if (tooLong !== null) return tooLong;
-  const window = {
+  return {
+    type: "claims",
     subject: sub ?? "",
     notBeforeMs: times.nbf * 1000 - skewMs,
     notAfterMs: times.exp * 1000 + skewMs,
   };
-  return checkWindow(window, nowMs) ?? { type: "claims", ...window };
 }

@@ -29,7 +29,9 @@ export interface DownloadPorts {
 
 /** Follows no redirect, which could lead to plain HTTP. */
 async function download(url: string): Promise<string> {
-  const options = { agent: false, signal: AbortSignal.timeout(DOWNLOAD_MS_MAX) };
+  // Firewalls in front of identity providers reject requests without a user agent.
+  const headers = { "user-agent": "kvcluster" };
+  const options = { agent: false, headers, signal: AbortSignal.timeout(DOWNLOAD_MS_MAX) };
   const request = url.startsWith("https:")
     ? getSecurely(url, { ...options, rejectUnauthorized: true })
     : get(url, options);
@@ -46,7 +48,8 @@ async function download(url: string): Promise<string> {
     parts.push(part);
   }
   if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
-  return Buffer.concat(parts).toString("utf8");
+  // Unlike `toString`, it drops a byte order mark (RFC 8259 §8.1).
+  return new TextDecoder().decode(Buffer.concat(parts));
 }
 
 /** @returns a function that repeats the last download's text or error until another one is due */

@@ -65,14 +65,12 @@ test("keys of another purpose, type or strength are skipped and reported", () =>
     [{ ...rsa.publicJwk, alg: "ES256" }, /ES256 needs a key on prime256v1/],
     [{ ...p256.publicJwk, alg: "ES384" }, /ES384 needs a key on secp384r1/],
     [{ ...p256.publicJwk, alg: "RS256" }, /RS256 needs an RSA key/],
-    [{ ...rsa.publicJwk, kid: 7 }, /kid is not a short string/],
-    [{ ...rsa.publicJwk, kid: "x".repeat(257) }, /kid is not a short string/],
+    [{ ...rsa.publicJwk, kid: 7 }, /kid is not a string/],
     [jwkOf(weak), /at least 2048 bits, this has 1024/],
     // With the exponent 1, a signature is the padded hash: anyone can sign.
     [{ ...rsa.publicJwk, e: "AQ" }, /exponent/],
     [jwkOf(secp), /not supported/],
     [jwkOf(generateKeyPairSync("x25519").publicKey), /not supported/],
-    [jwkOf(generateKeyPairSync("ed448").publicKey), /not supported/],
     [{ kty: "LATTICE", kid: "new" }, /new: .*not supported/],
     [{ kty: "RSA", n: "AQAB" }, /not a valid key/],
     [{ ...p256.publicJwk, y: p256.publicJwk["x"] }, /not a valid key/],
@@ -127,7 +125,7 @@ test("what is no key set, an empty one and one without end are rejected by name"
   assert.equal(parse(...many(KEY_SET_KEYS_MAX)).keys.length, KEY_SET_KEYS_MAX);
   assert.throws(
     () => parse(...many(KEY_SET_KEYS_MAX + 1)),
-    rejected(/has 33 keys, the limit is 32/),
+    rejected(/has 1025 keys, the limit is 1024/),
   );
 });
 

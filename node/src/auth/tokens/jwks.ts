@@ -5,7 +5,13 @@
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
 import { AuthConfigurationError } from "../failures.ts";
-import { type Algorithm, checkPublicKey, isAlgorithm } from "./algorithms.ts";
+import {
+  algorithmNamed,
+  checkPublicKey,
+  fitsCurve,
+  isSecretAlgorithm,
+  type PublicAlgorithm,
+} from "./algorithms.ts";
 import { isJsonObject, type JsonObject } from "./jws.ts";
 import { fingerprintOf, type KeySetSpec, type VerificationKey } from "./keys.ts";
 
@@ -15,12 +21,18 @@ export interface KeySet {
   readonly skipped: readonly string[];
 }
 
-/** A rotation has two or three keys; a token without `kid` is tried with each. */
-export const KEY_SET_KEYS_MAX = 32;
-/** A token with a longer one is rejected. */
-const KEY_ID_CHARS_MAX = 256;
+/** Some issuers keep every key that they ever had. Each one is a series in the metrics. */
+export const KEY_SET_KEYS_MAX = 1024;
+/** Of a key ID, in the log and in metrics. */
+const SHOWN_CHARS_MAX = 256;
 
-type PublicAlgorithm = Exclude<Algorithm, "HS256">;
+/**
+ * `alg` is optional (RFC 7517 §4.4). Only the holder of an RSA key can sign with any of these, so a
+ * token gains nothing by choosing among them.
+ */
+const otherRsaAlgorithms = ["RS384", "RS512", "PS256", "PS384", "PS512"] as const;
+
+type UsableKey = Pick<VerificationKey, "algorithm" | "otherAlgorithms" | "key">;
 
 /** Members that only secret keys have (RFC 7518 §6.2.2, §6.3.2, §6.4; RFC 8037 §2). */
 const secretMembers = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"] as const;
@@ -30,6 +42,7 @@ const curveAlgorithms: ReadonlyMap<unknown, PublicAlgorithm> = new Map([
   ["P-384", "ES384"],
   ["P-521", "ES512"],
   ["Ed25519", "EdDSA"],
+  ["Ed448", "EdDSA"],
 ]);
 
 /** The algorithm a key is used with when it names none; undefined: it is for nothing we know. */
@@ -46,16 +59,14 @@ function findOtherPurpose(jwk: JsonObject): string | null {
     return "its key_ops have no verify";
   }
   const keyId = jwk["kid"];
-  if (keyId === undefined) return null;
-  return typeof keyId === "string" && keyId.length <= KEY_ID_CHARS_MAX
-    ? null
-    : "its kid is not a short string";
+  return keyId === undefined || typeof keyId === "string" ? null : "its kid is not a string";
 }
 
 function algorithmOf(jwk: JsonObject): PublicAlgorithm | null {
   const named = jwk["alg"] ?? impliedAlgorithm(jwk);
-  if (typeof named !== "string" || !isAlgorithm(named) || named === "HS256") return null;
-  return impliedAlgorithm(jwk) === undefined ? null : named;
+  const algorithm = typeof named === "string" ? algorithmNamed(named) : null;
+  if (algorithm === null || isSecretAlgorithm(algorithm)) return null;
+  return impliedAlgorithm(jwk) === undefined ? null : algorithm;
 }
 
 function importKey(jwk: JsonObject): KeyObject | null {
@@ -68,14 +79,24 @@ function importKey(jwk: JsonObject): KeyObject | null {
 }
 
 /** The key and its algorithm, or why it cannot be used. */
-function readKey(jwk: JsonObject): { algorithm: PublicAlgorithm; key: KeyObject } | string {
+function readKey(jwk: JsonObject): UsableKey | string {
   const other = findOtherPurpose(jwk);
   if (other !== null) return other;
   const algorithm = algorithmOf(jwk);
   if (algorithm === null) return "its type, curve or algorithm is not supported";
   const key = importKey(jwk);
   if (key === null) return "it is not a valid key of its type";
-  return checkPublicKey(algorithm, key) ?? { algorithm, key };
+  const { alg, kty } = jwk;
+  if (typeof alg === "string" && !fitsCurve(alg, key)) return `it is not a key for ${alg}`;
+  const others = alg === undefined && kty === "RSA" ? { otherAlgorithms: otherRsaAlgorithms } : {};
+  return checkPublicKey(algorithm, key) ?? { algorithm, key, ...others };
+}
+
+/** Some issuers write the members that a key doesn't have as null, or as an empty value. */
+function withoutEmptyMembers(jwk: JsonObject): JsonObject {
+  const isEmpty = (value: unknown): boolean =>
+    value === null || value === "" || (Array.isArray(value) && value.length === 0);
+  return Object.fromEntries(Object.entries(jwk).filter(([, value]) => !isEmpty(value)));
 }
 
 function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
@@ -89,10 +110,11 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
     // The parser's message repeats the text, which may hold a secret by mistake.
     return reject(text.trim() === "" ? "is empty" : "is not JSON");
   }
-  const keys = isJsonObject(document) ? document["keys"] : undefined;
-  if (!Array.isArray(keys) || !keys.every(isJsonObject)) {
+  const listed = isJsonObject(document) ? document["keys"] : undefined;
+  if (!Array.isArray(listed) || !listed.every(isJsonObject)) {
     return reject('is no key set: it needs a list "keys" of objects (RFC 7517)');
   }
+  const keys = listed.map(withoutEmptyMembers);
   const secret = keys.find((key) => key["kty"] === "oct" || secretMembers.some((m) => m in key));
   if (secret === undefined) return keys;
   const what = secret["kty"] === "oct" ? "a secret (oct)" : "a private key";
@@ -102,7 +124,7 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
 /** The key's issuer and the fields that identify it. */
 function describe(jwk: JsonObject, position: number): { keyId: string | null; shown: string } {
   const keyId = typeof jwk["kid"] === "string" ? jwk["kid"] : null;
-  return { keyId, shown: (keyId ?? `number ${position}`).slice(0, KEY_ID_CHARS_MAX) };
+  return { keyId, shown: (keyId ?? `number ${position}`).slice(0, SHOWN_CHARS_MAX) };
 }
 
 /** How many keys there may be. @throws AuthConfigurationError naming key and file */
@@ -121,7 +143,7 @@ function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
 
 /**
  * The keys of `text`, the content of the file of `spec`; each is pinned to the algorithm it names,
- * or else to the one that its type implies (RS256, ES256/384/512 by curve, EdDSA).
+ * or else to those that its type implies (all of RSA, ES256/384/512 by curve, EdDSA).
  * @throws AuthConfigurationError naming key and file, when no key is usable or too many are
  */
 export function parseKeySet(spec: KeySetSpec, text: string): KeySet {
@@ -137,10 +159,10 @@ export function parseKeySet(spec: KeySetSpec, text: string): KeySet {
     }
     const { algorithm, key } = read;
     const fingerprint = fingerprintOf(key.export({ type: "spki", format: "der" }));
-    const pinned = { keyId, algorithm, issuer, audiences, grants, key, fingerprint };
+    const pinned = { ...read, keyId, issuer, audiences, grants, fingerprint };
     // The same key under the same id twice, as some issuers publish it, is one key.
     const identity = JSON.stringify([keyId, algorithm, fingerprint]);
-    keys.set(identity, { name: `${name}/${keyId ?? fingerprint}`, ...pinned });
+    keys.set(identity, { name: `${name}/${keyId === null ? fingerprint : shown}`, ...pinned });
   }
   const set = { keys: [...keys.values()], skipped };
   checkCount(spec, set);

@@ -19,7 +19,8 @@ export interface CompactToken {
 }
 
 const COMPACT_FORM = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*$/;
-const KEY_ID_CHARS_MAX = 256;
+/** Media types, so case and `application/` don't matter (RFC 7515 §4.1.9, RFC 9068 §4). */
+const TOKEN_TYPES = /^(application\/)?(jwt|at\+jwt|jose)$/i;
 
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -51,11 +52,9 @@ function findHeaderProblem(header: JsonObject): string | null {
   if (typeof alg !== "string") return "alg is not a string";
   // RFC 7515 §4.1.11: an extension that is not understood must reject the token; none is.
   if ("crit" in header) return "crit names extensions";
-  if (kid !== undefined && (typeof kid !== "string" || kid.length > KEY_ID_CHARS_MAX)) {
-    return "kid is not a short string";
-  }
+  if (kid !== undefined && typeof kid !== "string") return "kid is not a string";
   // RFC 8725 §3.11: a token made for another purpose says so in `typ`.
-  if (typ !== undefined && (typeof typ !== "string" || !/^(at\+)?jwt$/i.test(typ))) {
+  if (typ !== undefined && (typeof typ !== "string" || !TOKEN_TYPES.test(typ))) {
     return "typ is not JWT";
   }
   return null;

@@ -13,6 +13,7 @@ import {
   readTextFile,
 } from "../auth-files.ts";
 import { AuthConfigurationError } from "../failures.ts";
+import { isSecretAlgorithm } from "./algorithms.ts";
 import { AUTH_KEYS_MAX, loadKeys } from "./keys.ts";
 
 const secret = randomBytes(32).toString("hex");
@@ -103,7 +104,7 @@ test("a file that other users may change is rejected", async () => {
 test("a public key is taken for its own algorithm", async () => {
   using directory = makeDirectory();
   for (const algorithm of algorithms) {
-    if (algorithm === "HS256") continue;
+    if (isSecretAlgorithm(algorithm)) continue;
     const file = directory.write(`${algorithm}.pem`, makeKeyPair(algorithm).publicPem, 0o644);
     const [key] = await loadKeys([makeSpec({ algorithm, file })]);
     assert.match(key?.fingerprint ?? "", /^[0-9a-f]{12}$/);
@@ -120,7 +121,7 @@ test("a public key of another type, curve or strength is rejected", async () => 
   const pssFile = directory.write("pss.pem", pss.publicKey.export({ type: "spki", format: "pem" }));
   const cases = [
     ["ES384", p256, /needs a key on secp384r1, this is prime256v1/],
-    ["EdDSA", p256, /needs an Ed25519 key, this is ec/],
+    ["EdDSA", p256, /needs an Ed25519 or Ed448 key, this is ec/],
     ["RS256", p256, /needs an RSA key, this is ec/],
     ["ES256", rsa, /needs a key on prime256v1, this is rsa/],
     ["RS256", weak, /at least 2048 bits, this has 1024/],

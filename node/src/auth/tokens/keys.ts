@@ -6,7 +6,14 @@
 import { createHash, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readSecretFile, readTextFile } from "../auth-files.ts";
 import { AuthConfigurationError } from "../failures.ts";
-import { type Algorithm, checkPublicKey, HMAC_SECRET_BYTES_MIN } from "./algorithms.ts";
+import {
+  type Algorithm,
+  checkPublicKey,
+  hmacBytes,
+  isSecretAlgorithm,
+  type PublicAlgorithm,
+  type SecretAlgorithm,
+} from "./algorithms.ts";
 
 /** Whose tokens a key or a set of keys verifies, and what they are worth. */
 export interface TokenIssuer {
@@ -28,7 +35,7 @@ export interface AuthKeySpec extends TokenIssuer {
   /** The `kid` its tokens carry; null: tokens are matched by issuer and algorithm alone. */
   readonly keyId: string | null;
   readonly algorithm: Algorithm;
-  /** HS256: the secret's file (0600). Otherwise a PEM file with one public key. */
+  /** For HMAC, the secret's file (0600). Otherwise a PEM file with one public key. */
   readonly file: string;
 }
 
@@ -44,6 +51,8 @@ export interface KeySetSpec extends TokenIssuer {
 export interface VerificationKey extends TokenIssuer {
   readonly keyId: string | null;
   readonly algorithm: Algorithm;
+  /** Further ones, for an RSA key of a key set that names no algorithm. */
+  readonly otherAlgorithms?: readonly Algorithm[];
   readonly key: KeyObject;
   /** SHA-256 of the public key or of the secret's own digest, 12 digits; names a key in a log. */
   readonly fingerprint: string;
@@ -72,18 +81,18 @@ function ready(
   return { name, keyId, algorithm, issuer, audiences, grants, ...loaded };
 }
 
-async function loadSecret(spec: AuthKeySpec): Promise<VerificationKey> {
+async function loadSecret(spec: AuthKeySpec, algorithm: SecretAlgorithm): Promise<VerificationKey> {
   const secret = await readSecretFile(spec.file);
   if (secret.includes("-----BEGIN")) {
     throw new AuthConfigurationError(
       `auth key "${spec.name}": ${spec.file} is a PEM file; ` +
-        "an HS256 secret must not be public",
+        `an ${algorithm} secret must not be public`,
     );
   }
-  if (secret.length < HMAC_SECRET_BYTES_MIN) {
+  if (secret.length < hmacBytes(algorithm)) {
     throw new AuthConfigurationError(
       `auth key "${spec.name}": the secret in ${spec.file} has ${secret.length} bytes, ` +
-        `HS256 needs at least ${HMAC_SECRET_BYTES_MIN}`,
+        `${algorithm} needs at least ${hmacBytes(algorithm)}`,
     );
   }
   return ready(spec, { key: createSecretKey(secret), fingerprint: fingerprintOf(secret) });
@@ -112,7 +121,7 @@ function parsePublicKey(spec: AuthKeySpec, pem: string): KeyObject {
 
 async function loadPublicKey(
   spec: AuthKeySpec,
-  algorithm: Exclude<Algorithm, "HS256">,
+  algorithm: PublicAlgorithm,
 ): Promise<VerificationKey> {
   const key = parsePublicKey(spec, await readTextFile(spec.file));
   const wrong = checkPublicKey(algorithm, key);
@@ -156,7 +165,9 @@ export async function loadKeys(specs: readonly AuthKeySpec[]): Promise<readonly 
   checkKeySpecs(specs);
   return Promise.all(
     specs.map((spec) =>
-      spec.algorithm === "HS256" ? loadSecret(spec) : loadPublicKey(spec, spec.algorithm),
+      isSecretAlgorithm(spec.algorithm)
+        ? loadSecret(spec, spec.algorithm)
+        : loadPublicKey(spec, spec.algorithm),
     ),
   );
 }

@@ -5,12 +5,15 @@
 import { verify as verifyBytes } from "node:crypto";
 import jwt from "jsonwebtoken";
 import { type AuthFailure, reject } from "../failures.ts";
-import { isAlgorithm, signatureBytes } from "./algorithms.ts";
+import { algorithmNamed, fitsCurve, signatureBytes } from "./algorithms.ts";
 import type { CompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 
+/** Anyone can send a token, and each key that is tried costs a verification. */
+export const KEYS_TRIED_MAX = 32;
+
 /**
- * jsonwebtoken 9 knows no EdDSA, so Ed25519 is verified by node:crypto. The claims of both are
+ * jsonwebtoken 9 knows no EdDSA, so that is verified by node:crypto. The claims of both are
  * checked by claims.ts alike, hence only the signature is asked of the library here.
  */
 function isSignedBy(token: CompactToken, key: VerificationKey): boolean {
@@ -34,16 +37,27 @@ function isSignedBy(token: CompactToken, key: VerificationKey): boolean {
   }
 }
 
+/** Returns the key, pinned to the algorithm `name`, or nothing if it isn't for that one. */
+function pinTo(name: string, key: VerificationKey): readonly VerificationKey[] {
+  const algorithm = algorithmNamed(name);
+  if (algorithm === key.algorithm) return fitsCurve(name, key.key) ? [key] : [];
+  return algorithm !== null && key.otherAlgorithms?.includes(algorithm)
+    ? [{ ...key, algorithm }]
+    : [];
+}
+
 /** Keys of the token's issuer and algorithm: the one it names, else those that have no key id. */
 function candidatesOf(
   token: CompactToken,
   keys: readonly VerificationKey[],
 ): readonly VerificationKey[] | AuthFailure {
-  if (!isAlgorithm(token.algorithm)) return reject("algorithmRejected", "alg is not supported");
+  if (algorithmNamed(token.algorithm) === null) {
+    return reject("algorithmRejected", "alg is not supported");
+  }
   const issuer = token.claims["iss"];
   const ofIssuer = keys.filter((key) => key.issuer === issuer);
   if (ofIssuer.length === 0) return reject("issuerUnknown", "no key has the issuer of the token");
-  const pinned = ofIssuer.filter((key) => key.algorithm === token.algorithm);
+  const pinned = ofIssuer.flatMap((key) => pinTo(token.algorithm, key));
   if (pinned.length === 0) {
     return reject("algorithmRejected", `no key of the issuer is for ${token.algorithm}`);
   }
@@ -66,8 +80,8 @@ export function verifySignature(
 ): SignedToken | AuthFailure {
   const candidates = candidatesOf(token, keys);
   if ("type" in candidates) return candidates;
-  const key = candidates.find((candidate) => isSignedBy(token, candidate));
+  const tried = candidates.slice(0, KEYS_TRIED_MAX);
+  const key = tried.find((candidate) => isSignedBy(token, candidate));
   if (key !== undefined) return { type: "signed", key };
-  const tried = candidates.map((candidate) => candidate.name).join(", ");
-  return reject("signatureInvalid", `not signed by ${tried}`);
+  return reject("signatureInvalid", `not signed by ${tried.map(({ name }) => name).join(", ")}`);
 }

@@ -9,6 +9,8 @@ import type { ValidityWindow } from "./claims.ts";
 
 /** Headers that are kept as they came; when there are more, all of them are dropped. */
 export const RECENT_HEADERS_MAX = 1024;
+/** A longer header is hashed for each request, so that the recent ones take at most 8 MiB. */
+const RECENT_HEADER_CHARS_MAX = 8192;
 /** How often the owner calls `forgetHeaders`: a memory image shows tokens of this time only. */
 export const RECENT_HEADERS_MS = 10_000;
 
@@ -47,6 +49,7 @@ export function createTokenCache<T extends ValidityWindow>(tokensMax: number): T
       byDigest.delete(digest);
       return known;
     }
+    if (header.length > RECENT_HEADER_CHARS_MAX) return known;
     if (recent.size >= RECENT_HEADERS_MAX) recent.clear();
     recent.set(header, known);
     return known;

@@ -14,12 +14,12 @@ import {
 } from "../../../testing/auth/auth.ts";
 import { makeSecretVerifier, makeVerifier, reasonOf } from "../../../testing/auth/verifier.ts";
 import { algorithms } from "../../config/index.ts";
-import type { Algorithm } from "./algorithms.ts";
+import { isSecretAlgorithm, type PublicAlgorithm } from "./algorithms.ts";
 
 test("a good token of each algorithm is accepted, with one bit changed it is not", async () => {
   using directory = makeDirectory();
   for (const algorithm of algorithms) {
-    if (algorithm === "HS256") continue;
+    if (isSecretAlgorithm(algorithm)) continue;
     const pair = makeKeyPair(algorithm);
     const file = directory.write(`${algorithm}.pem`, pair.publicPem);
     const verifier = await makeVerifier([makeSpec({ algorithm, file })]);
@@ -67,7 +67,7 @@ test("a key works under its own algorithm only, even where another would fit it"
   const pair = makeKeyPair("RS256");
   const file = directory.write("rsa.pem", pair.publicPem);
   const verifier = await makeVerifier([makeSpec({ algorithm: "RS256", file })]);
-  const others: readonly Exclude<Algorithm, "HS256">[] = ["RS384", "RS512", "PS256", "PS512"];
+  const others: readonly PublicAlgorithm[] = ["RS384", "RS512", "PS256", "PS512"];
   for (const algorithm of others) {
     const token = signToken({ algorithm, privateKey: pair.signer.privateKey }, goodClaims());
     assert.equal(reasonOf(verifier, token), "algorithmRejected");

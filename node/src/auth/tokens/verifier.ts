@@ -14,7 +14,8 @@ import {
 } from "../policies/policies.ts";
 import { createChecker } from "../policies/schema-check.ts";
 import { findCredential } from "../users/credentials.ts";
-import { loginKey } from "../users/login-tokens.ts";
+import { loginKey, readLogin } from "../users/login-tokens.ts";
+import { type Login, Renewals } from "../users/renewals.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
 import { type CompactToken, type JsonObject, parseCompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
@@ -27,6 +28,8 @@ export interface VerifiedIdentity extends Identity, ValidityWindow {
   /** The configured name of the key that signed. */
   readonly keyName: string;
   readonly grants: readonly KeyGrant[];
+  /** Set for a user. Its renewals decide when it expires, so `notAfterMs` is infinite. */
+  readonly login?: Login;
 }
 
 /** What decides; replaced as a whole when a file changes. */
@@ -40,6 +43,8 @@ export interface AuthRules {
 }
 
 export interface VerifierLimits extends ClaimLimits {
+  /** How long a login token stays valid after a use. */
+  readonly loginLifetimeMs: number;
   /** Characters of a token; a longer one is not even hashed. */
   readonly tokenCharsMax: number;
   /** Maximum number of cached tokens. The least recently used one is evicted. */
@@ -55,13 +60,14 @@ export interface VerifierCounters {
 export interface Verifier {
   verify(authorization: string | undefined, nowMs: number): VerifiedIdentity | AuthFailure;
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
-  /** Returns a user's identity under the current rules, even if its token has expired. */
-  resume(identity: VerifiedIdentity): VerifiedIdentity | AuthFailure;
+  /** Returns a user's identity under the current rules, and renews even an expired token. */
+  resume(identity: VerifiedIdentity, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Takes other rules and forgets every token that was verified under the old ones. */
   setRules(rules: AuthRules): void;
   readonly rules: AuthRules;
-  /** To be called every `recentHeadersMs`, also while no request comes. */
-  forgetHeaders(): void;
+  readonly renewals: Renewals;
+  /** To be called every `RECENT_HEADERS_MS`, also while no request comes. */
+  forgetOld(nowMs: number): void;
   counters(): VerifierCounters;
 }
 
@@ -141,9 +147,10 @@ function verifyToken(
   const { subject, notBeforeMs, notAfterMs } = checked;
   const about = { subject, issuer: key.issuer, keyName: key.name, notBeforeMs, notAfterMs };
   if (key.issuer === USER_ISSUER && key.keyId !== null) {
-    const access = accessOf(rules, USER_ISSUER, subject);
-    const expiresAtMs = notAfterMs - limits.clockSkewSeconds * 1000;
-    return { type: "identity", ...about, ...access, credentialId: key.keyId, expiresAtMs };
+    const login = readLogin(parsed.claims, key.keyId);
+    if (login === null) return reject("claimsInvalid", "jti or exp_ms is missing");
+    const user = { credentialId: key.keyId, login, notAfterMs: Number.POSITIVE_INFINITY };
+    return { type: "identity", ...about, ...accessOf(rules, USER_ISSUER, subject), ...user };
   }
   const ownGrants = grantsOfClaim(parsed.claims, key);
   if ("type" in ownGrants) return ownGrants;
@@ -152,9 +159,26 @@ function verifyToken(
   return { type: "identity", ...about, ...own };
 }
 
+/** Checks the times of a verified token, and renews it if it's from a login. */
+function use(
+  identity: VerifiedIdentity,
+  renewals: Renewals,
+  nowMs: number,
+): VerifiedIdentity | AuthFailure {
+  const { login, subject } = identity;
+  if (login === undefined) return checkWindow(identity, nowMs) ?? identity;
+  if (nowMs >= renewals.notAfterMs(login)) {
+    return reject("tokenExpired", "it wasn't used for auth.loginLifetimeMs", subject);
+  }
+  renewals.renew(login, nowMs);
+  return identity;
+}
+
 /** Verifies under `initial` until `setRules`. Synchronous: it is asked once for each request. */
 export function createVerifier(initial: AuthRules, limits: VerifierLimits): Verifier {
   const memory = createTokenCache<VerifiedIdentity>(limits.cachedTokensMax);
+  const clockSkewMs = limits.clockSkewSeconds * 1000;
+  const renewals = new Renewals({ lifetimeMs: limits.loginLifetimeMs, clockSkewMs });
   let rules = initial;
   let resumed = new WeakMap<VerifiedIdentity, VerifiedIdentity | AuthFailure>();
   let cacheHits = 0;
@@ -177,10 +201,11 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
       return reject("tokenTooLarge", `${token.length} characters`);
     }
     const known = recall(authorization ?? token, token, nowMs);
-    if (known !== undefined) return checkWindow(known, nowMs) ?? known;
+    if (known !== undefined) return use(known, renewals, nowMs);
     const verified = verifyToken(token, { rules, limits, nowMs });
-    if (verified.type === "identity") memory.remember(token, verified);
-    return verified;
+    const outcome = verified.type === "identity" ? use(verified, renewals, nowMs) : verified;
+    if (outcome.type === "identity") memory.remember(token, outcome);
+    return outcome;
   }
 
   return {
@@ -196,10 +221,12 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
       };
       return checkWindow(identity, nowMs) ?? identity;
     },
-    resume: (identity) => {
+    resume: (identity, nowMs) => {
       const current = resumed.get(identity) ?? resumeUser(identity, rules);
       resumed.set(identity, current);
-      if (current.type === "identity") resumed.set(current, current);
+      if (current.type === "rejected") return current;
+      resumed.set(current, current);
+      if (current.login !== undefined) renewals.renew(current.login, nowMs);
       return current;
     },
     get rules() {
@@ -210,7 +237,11 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
       memory.forgetAll();
       resumed = new WeakMap();
     },
-    forgetHeaders: () => memory.forgetHeaders(),
+    renewals,
+    forgetOld: (nowMs) => {
+      memory.forgetHeaders();
+      renewals.forgetExpired(nowMs);
+    },
     counters: () => ({ cacheHits, cacheMisses, cachedTokens: memory.size() }),
   };
 }

@@ -1,16 +1,19 @@
 /**
  * The tokens that logins return. Each password has its own signing key, derived from its hash and
- * the peer secret (HKDF, RFC 5869). So all nodes accept a token without storing anything, removing
+ * the peer secret (HKDF, RFC 5869). So all nodes accept a new token at once, removing
  * a password revokes its tokens, and neither of the two files is enough to forge one.
  */
-import { createSecretKey, hkdfSync } from "node:crypto";
+import { createSecretKey, hkdfSync, randomBytes } from "node:crypto";
 import { USER_ISSUER } from "@kvcluster/protocol";
 import jwt from "jsonwebtoken";
+import type { JsonObject } from "../tokens/jws.ts";
 import type { VerificationKey } from "../tokens/keys.ts";
 import type { Credential } from "./credentials.ts";
+import type { Login } from "./renewals.ts";
 
 const AUDIENCE = "kvcluster";
 const KEY_BYTES = 32;
+const ID_BYTES = 12;
 
 /** Derives the key that signs and verifies the tokens of one password. */
 export function loginKey({ id, key }: Credential, secret: Uint8Array): VerificationKey {
@@ -35,7 +38,16 @@ export function mintLoginToken(
 ): string {
   const iat = Math.floor(nowMs / 1000);
   const exp = iat + Math.floor(ttlMs / 1000);
-  const claims = { iss: USER_ISSUER, aud: AUDIENCE, sub: credential.user, iat, exp };
+  // Some libraries read `exp` only as a whole number, which is too coarse for a short lifetime.
+  const own = { jti: randomBytes(ID_BYTES).toString("base64url"), exp_ms: nowMs + ttlMs };
+  const claims = { iss: USER_ISSUER, aud: AUDIENCE, sub: credential.user, iat, exp, ...own };
   const { key } = loginKey(credential, secret);
   return jwt.sign(claims, key, { algorithm: "HS256", keyid: credential.id });
+}
+
+/** Reads the verified claims of a login token. Returns null if they're incomplete. */
+export function readLogin(claims: JsonObject, credentialId: string): Login | null {
+  const { jti: id, exp_ms: expiresAtMs } = claims;
+  const isComplete = typeof id === "string" && typeof expiresAtMs === "number";
+  return isComplete ? { id, credentialId, expiresAtMs } : null;
 }

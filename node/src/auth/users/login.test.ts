@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { generatePassword } from "../../../../client/src/password.ts";
 import {
@@ -9,9 +10,12 @@ import {
   signToken,
 } from "../../../testing/auth/auth.ts";
 import { openAuth } from "../auth.ts";
+import { Pace } from "./pace.ts";
 
 const [first, second] = [await generatePassword(), await generatePassword()];
 const [OLD_SECRET, NEW_SECRET] = ["o".repeat(32), "n".repeat(32)];
+const LIFETIME_MS = 900_000;
+const EXPIRED = { code: "TOKEN_EXPIRED" };
 const INVALID = { code: "TOKEN_INVALID" };
 
 function policiesWith(passwordHashes: readonly string[], prefix = "app/"): string {
@@ -44,6 +48,7 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
   });
   const { authorizer } = auth;
   return {
+    auth,
     authorizer,
     clock,
     logged,
@@ -90,6 +95,63 @@ test("a stream outlasts its token, and the log names the expired subject", async
   }
   await load(policiesWith([first.hash], "other/"));
   assert.equal(authorizer.accessOf(authorizer.resume(stream)).grants[0]?.prefix, "other/");
+});
+
+test("a request or a stream's message renews its own token, on every node", async (t) => {
+  const [node, other] = [await openNode(t), await openNode(t)];
+  const logIn = () => node.logIn(first.password);
+  const [called, streamed, idle] = [await logIn(), await logIn(), await logIn()];
+  const stream = node.verify(streamed);
+  for (let round = 0; round < 3; round += 1) {
+    node.clock.nowMs += LIFETIME_MS;
+    node.verify(called);
+    node.authorizer.resume(stream);
+    await node.load(policiesWith([first.hash], `${round}/`));
+  }
+  other.clock.nowMs = node.clock.nowMs;
+  assert.throws(() => other.verify(called), EXPIRED);
+  other.auth.logins.merge(node.auth.logins.since("").renewals);
+  for (const { authorizer, clock, verify } of [node, other]) {
+    assert.throws(() => verify(idle), EXPIRED);
+    assert.equal(verify(streamed).subject, "app");
+    assert.ok(authorizer.accessOf(verify(called)).notAfterMs > clock.nowMs + LIFETIME_MS);
+    clock.nowMs += 1.2 * LIFETIME_MS;
+    assert.throws(() => verify(called), EXPIRED);
+  }
+});
+
+test("renewals outlast a restart, and an unusable file only causes a warning", async (t) => {
+  using directory = makeDirectory();
+  const path = directory.write("logins", '{"renewals":');
+  const before = await openNode(t);
+  const stop = await before.auth.keepLogins(path);
+  assert.match(before.logged.pop() ?? "", /logins/);
+  const token = await before.logIn(first.password);
+  before.clock.nowMs += LIFETIME_MS;
+  before.verify(token);
+  await stop();
+
+  const after = await openNode(t);
+  after.clock.nowMs += 2 * LIFETIME_MS;
+  await (await after.auth.keepLogins(path))();
+  const stopFailing = await after.auth.keepLogins(join(directory.path, "missing/logins"));
+  assert.equal(after.verify(token).subject, "app");
+  await stopFailing();
+  assert.match(after.logged.pop() ?? "", /ENOENT/);
+});
+
+test("failed logins share a pace, and each password has its own", async (t) => {
+  const { load, logIn } = await openNode(t);
+  await load(policiesWith([second.hash, first.hash]));
+  const { mock } = t.mock.method(Pace.prototype, "nextDelayMs");
+  for (const password of ["wrong", "false", first.password, first.password, second.password]) {
+    await Promise.allSettled([logIn(password)]);
+  }
+  const paces = mock.calls.map((call) => call.this);
+  assert.deepEqual(
+    paces.map((pace) => paces.indexOf(pace)),
+    [0, 0, 2, 2, 4],
+  );
 });
 
 test("a configured key can't sign for a user", async (t) => {

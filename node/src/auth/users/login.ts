@@ -1,10 +1,16 @@
 /** Exchanges a user's password for a token. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { LoginRequest, LoginResponse } from "@kvcluster/protocol";
+import { LRUCache } from "lru-cache";
 import { type AuthFailure, reject } from "../failures.ts";
 import type { Verifier } from "../tokens/verifier.ts";
 import { findCredential } from "./credentials.ts";
 import { mintLoginToken } from "./login-tokens.ts";
+import { Pace } from "./pace.ts";
 import { PasswordChecker } from "./passwords.ts";
+
+/** More passwords than the policies file can have. */
+const PACES_MAX = 4096;
 
 /** @param address the client's IP address */
 export type LogIn = (
@@ -15,9 +21,15 @@ export type LogIn = (
 /** Logs in the users of the verifier's current rules. Their tokens last `ttlMs`. */
 export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => number): LogIn {
   const passwords = new PasswordChecker();
+  // Each password has its own pace and all failures share one, so a flood delays only its sender.
+  const paces = new LRUCache<string, Pace>({ max: PACES_MAX, memoMethod: () => new Pace() });
+  const failurePace = new Pace();
   return async (request, address) => {
     const credentials = verifier.rules.policies.users.get(request.name) ?? [];
     const checked = await passwords.check(request, credentials, address);
+    const pace = typeof checked === "string" ? failurePace : paces.memo(checked.id);
+    const delayMs = pace.nextDelayMs(performance.now());
+    if (delayMs > 0) await sleep(delayMs);
     // An unknown name may be a password in the wrong field, so it isn't logged.
     const subject = credentials.length === 0 ? null : request.name;
     if (checked === "limited") return reject("loginLimited", `from ${address}`, subject);

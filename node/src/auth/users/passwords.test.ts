@@ -110,3 +110,10 @@ test("a login doesn't share a check against older credentials", async () => {
   const checks = [checker.check(login, [], "proxy"), checker.check(login, [next], "proxy")];
   assert.deepEqual(await Promise.all(checks), ["wrong", next]);
 });
+
+test("a password has one spelling, even if the hash ignores its padding", async () => {
+  const credential = makeCredential("chosen");
+  const checker = new PasswordChecker(async () => credential.key);
+  const check = (password: string) => checker.check({ name: "app", password }, [credential], "");
+  assert.deepEqual([await check("chosen\0"), await check("chosen")], ["wrong", credential]);
+});

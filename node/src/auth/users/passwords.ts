@@ -22,10 +22,10 @@ export const QUEUED_MAX = 256;
 export const QUEUED_PER_ADDRESS_MAX = 32;
 /** An attempt that has waited this long is rejected without a check. */
 const QUEUED_MS_MAX = 4000;
-/** A failure is charged this multiple of its duration, so failures get a quarter of a core. */
-const PAUSE_FACTOR = 4;
+/** A failure is charged this multiple of its duration, so failures get an eighth of a core. */
+const PAUSE_FACTOR = 8;
 /** Pauses are skipped up to this total, so that occasional failures are reported at once. */
-const BURST_MS = 4000;
+const BURST_MS = 8000;
 /** The delay for a password that is known to be wrong. Clients retry without a pause. */
 const REPEATED_FAILURE_MS = 100;
 /** More than the policies file can have. */
@@ -98,7 +98,7 @@ export class PasswordChecker {
     address: string,
   ): Promise<PasswordCheck> {
     const hmac = createHmac("sha256", this.#digestKey);
-    const digest = hmac.update(JSON.stringify([name, password])).digest("base64");
+    const digest = hmac.update(JSON.stringify(name)).update(password).digest("base64");
     const attempt = { password, credentials, digest };
     const key = attemptKey(attempt);
     let pending = this.#pending.get(key);
@@ -166,7 +166,12 @@ export class PasswordChecker {
     return this.#hasher.run(null, NO_DEADLINE, async () => {
       const startedMs = performance.now();
       const key = await this.#derive(password, credential?.salt ?? NO_SALT);
-      const isCorrect = credential !== undefined && timingSafeEqual(key, credential.key);
+      // HMAC pads its key with zeros (RFC 2104 §2), so one password would have many spellings,
+      // each of which costs a hash and replaces the cached one.
+      const isCorrect =
+        credential !== undefined &&
+        timingSafeEqual(key, credential.key) &&
+        !password.endsWith("\0");
       if (isCorrect) this.#verified.set(credential.id, digest);
       return { isCorrect, durationMs: performance.now() - startedMs };
     });

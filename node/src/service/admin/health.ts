@@ -5,6 +5,7 @@
 
 import type { HealthCheck, Health as HealthDocument, Readiness } from "@kvcluster/protocol";
 import type { ShardAccess } from "../gate.ts";
+import type { LoginSync } from "./login-sync.ts";
 import type { AdminPort } from "./port.ts";
 
 const healthPaths = ["/livez", "/readyz", "/startupz"] as const;
@@ -21,6 +22,12 @@ interface Finding {
   readonly ok: boolean;
   readonly body: HealthDocument | Readiness;
   readonly checks: readonly HealthCheck[];
+}
+
+/** What keeps a node with a working replica from being ready. */
+interface Obstacles {
+  readonly isDetached: boolean;
+  readonly lacksLogins: boolean;
 }
 
 function check(name: string, ok: boolean, detail: string): HealthCheck {
@@ -41,15 +48,17 @@ function findStartup(node: AdminPort): Finding {
   return { ok, body: { ok, node: node.name }, checks };
 }
 
-function findReadiness(node: AdminPort, isDetached: boolean): Finding {
+function findReadiness(node: AdminPort, { isDetached, lacksLogins }: Obstacles): Finding {
   const phase = node.phase();
   const status = node.replica()?.status() ?? null;
   const leader =
     status?.raft.configuration.members.find(({ id }) => id === status.raft.leader) ?? null;
   const notReady = status?.notReadyReason ?? node.dataError() ?? "this node has no replica yet";
   const works = phase === "serving" && status?.ready === true;
-  const ready = works && !isDetached;
+  const ready = works && !isDetached && !lacksLogins;
   const detached = "this node's shard isn't part of a store";
+  const learning =
+    works && lacksLogins ? ["this node is asking others which logins are in use"] : [];
   const hasIdentity = node.identity() !== null;
   const checks = [
     check("identity", hasIdentity, hasIdentity ? "known" : "none: waiting for bootstrap or join"),
@@ -58,6 +67,7 @@ function findReadiness(node: AdminPort, isDetached: boolean): Finding {
     check("linearizableRead", status?.ready === true, notReady),
     check("integrity", phase !== "corrupt" && status?.corrupt !== true, ""),
     ...(isDetached ? [check("shard", false, detached)] : []),
+    ...learning.map((detail) => check("logins", false, detail)),
   ];
   const body: Readiness = {
     ready,
@@ -68,6 +78,7 @@ function findReadiness(node: AdminPort, isDetached: boolean): Finding {
     ...(works && isDetached ? { detached: true } : {}),
     reasons: [
       ...(isDetached ? [detached] : []),
+      ...learning,
       ...(phase === "serving" ? [] : [`this node is ${phase}`]),
       ...(status?.ready === true || notReady === "" ? [] : [notReady]),
     ],
@@ -75,7 +86,7 @@ function findReadiness(node: AdminPort, isDetached: boolean): Finding {
   return { ok: ready, body, checks };
 }
 
-const finders: Readonly<Record<HealthPath, (node: AdminPort, isDetached: boolean) => Finding>> = {
+const finders: Readonly<Record<HealthPath, (node: AdminPort, obstacles: Obstacles) => Finding>> = {
   "/livez": findLiveness,
   "/readyz": findReadiness,
   "/startupz": findStartup,
@@ -92,8 +103,10 @@ export interface HealthResponse {
 export class Health {
   readonly #node: AdminPort;
   readonly #shards: ShardAccess | undefined;
+  readonly #logins: LoginSync;
 
-  constructor(node: AdminPort, shards?: ShardAccess) {
+  constructor(node: AdminPort, shards: ShardAccess | undefined, logins: LoginSync) {
+    this.#logins = logins;
     this.#shards = shards;
     this.#node = node;
   }
@@ -101,7 +114,8 @@ export class Health {
   /** Runs a probe. @param verbose also lists each check in the body */
   check(path: HealthPath, verbose: boolean): HealthResponse {
     const isDetached = this.#shards?.current()?.topology.isDetached === true;
-    const { ok, body, checks } = finders[path](this.#node, isDetached);
+    const lacksLogins = this.#logins.isCatchingUp;
+    const { ok, body, checks } = finders[path](this.#node, { isDetached, lacksLogins });
     return {
       status: ok ? 200 : 503,
       body: JSON.stringify(verbose ? { ...body, checks } : body),

@@ -66,7 +66,7 @@ import type {
   ShardPosition,
   StaleLimit,
 } from "../../replica/index.ts";
-import type { QuotaUsage } from "../ports.ts";
+import type { QuotaUsage, Renewal, RenewalPage } from "../ports.ts";
 
 /** What a member regularly tells every router about itself. */
 export interface Report {
@@ -162,6 +162,8 @@ interface Methods {
   adminChange: [Uint8Array, Uint8Array];
   /** An action of continuous backups, which is safe to repeat, and its report as JSON. */
   backup: [string, string];
+  /** The renewals of login tokens since a cursor. */
+  logins: [string, RenewalPage];
 }
 
 export type Method = keyof Methods;
@@ -289,6 +291,14 @@ export const FORMATS: {
   adminRead: [bytes, bytes],
   adminChange: [bytes, bytes],
   backup: [text, text],
+  logins: [
+    text,
+    struct({
+      renewals: list(struct<Renewal>({ id: text, credentialId: text, untilMs: u64 })),
+      cursor: text,
+      hasMore: flag,
+    }),
+  ],
 };
 
 export const methodFormat: Format<Method> = oneOf(

@@ -7,6 +7,7 @@
  *   member/      see member-files.ts; absent on a blank node
  *   standby/     see bookmark.ts; removed when a member opens the directory
  *   keys-in-use  the encryption keys that the data may need; written by crypto/
+ *   logins       the login tokens that are in use; written by auth/
  */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync } from "node:fs";

@@ -9,6 +9,9 @@ import { MEMBER_DIRECTORY, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts
 /** Lists the encryption keys that the data may need. Written by crypto/. */
 export const KEY_USE_FILE = "keys-in-use";
 
+/** Says which login tokens are in use. Written by auth/. */
+export const LOGINS_FILE = "logins";
+
 /** The state that a standby has built from an archive. It doesn't make the node a member. */
 export const STANDBY_DIRECTORY = "standby";
 
@@ -33,6 +36,8 @@ export const OUR_NAMES: readonly string[] = [
   STANDBY_DIRECTORY,
   KEY_USE_FILE,
   `${KEY_USE_FILE}.new`,
+  LOGINS_FILE,
+  `${LOGINS_FILE}.new`,
 ];
 
 /** File systems create these at the root of a volume. */

@@ -70,6 +70,15 @@ const issuer = Type.Object(
         max: 512,
       }),
     ),
+    consoleScopes: Type.Optional(
+      list(Type.String({ minLength: 1, maxLength: 512 }), {
+        description:
+          "Scopes that the web console asks for, besides `openid`. By default, it asks for " +
+          "`profile`, `email` and `groups` if the issuer offers them.",
+        max: 16,
+        unique: "value",
+      }),
+    ),
     publicKey: Type.Optional(publicKey),
     jwks: Type.Optional(
       Type.Object({ configMapKeyRef: keyReference }, { description: "A JSON Web Key Set." }),

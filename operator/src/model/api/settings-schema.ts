@@ -89,7 +89,7 @@ export const settingsSchema = Type.Object(
       Type.Object(
         {
           loginLifetimeMs: setting(
-            "Lifetime of the token that a user gets for a password. Milliseconds.",
+            "How long the token of a user's login stays valid without use. Milliseconds.",
             { min: 2000, max: 86_400_000 },
           ),
           tokenLifetimeMaxMs: setting(

@@ -182,7 +182,7 @@ test("a removed node fails its probes, closes its connections and accepts no mor
   await assert.rejects(late.call("GET /version"));
 });
 
-test("Patroni's token ends at its expiry, but still renews leases within the skew", async (t) => {
+test("renewals of a lease keep a login valid, which is all that Patroni sends", async (t) => {
   using directory = makeDirectory();
   const { password, hash } = await generatePassword();
   const grants = [{ prefix: "a", verbs: ["read", "write"] }];
@@ -197,9 +197,11 @@ test("Patroni's token ends at its expiry, but still renews leases within the ske
   const headers = { authorization: token, "user-agent": "Patroni/3.0.2" };
   using patroni = new GatewayClient(server.address, headers);
   const statusOf = async (route: string) => (await patroni.send(route, range).response()).status;
-  assert.equal(await statusOf("kv/range"), 200);
-  t.mock.timers.tick(server.config.auth.loginLifetimeMs);
-  assert.deepEqual([await statusOf("kv/range"), await statusOf("lease/keepalive")], [401, 200]);
-  t.mock.timers.tick(server.config.auth.clockSkewMs);
+  const { loginLifetimeMs } = server.config.auth;
+  for (const route of ["lease/keepalive", "lease/keepalive", "kv/range"]) {
+    t.mock.timers.tick(loginLifetimeMs);
+    assert.equal(await statusOf(route), 200);
+  }
+  t.mock.timers.tick(2 * loginLifetimeMs);
   assert.equal(await statusOf("lease/keepalive"), 401);
 });

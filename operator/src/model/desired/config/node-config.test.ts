@@ -97,6 +97,7 @@ test("foreign issuers are known by a public key or a key set, and grant nothing 
     issuer: "https://login.example",
     audiences: ["kv"],
     consoleClientId: "kv",
+    consoleScopes: ["email", "roles"],
     grants: "policies",
     optional: true,
   });

@@ -29,6 +29,7 @@ interface AuthKey {
   readonly issuer: string;
   readonly audiences: readonly string[];
   readonly consoleClientId?: string;
+  readonly consoleScopes?: readonly string[];
   readonly grants: "trusted" | "policies";
   /** A node starts without it: its publisher must not be able to stop the store. */
   readonly optional?: boolean;
@@ -76,6 +77,7 @@ function foreignKey(spec: IssuerSpec): AuthKey {
     issuer: spec.issuer,
     audiences: spec.audiences,
     ...(spec.consoleClientId === undefined ? {} : { consoleClientId: spec.consoleClientId }),
+    ...(spec.consoleScopes === undefined ? {} : { consoleScopes: spec.consoleScopes }),
     grants: "policies",
     optional: true,
   };

@@ -1,0 +1,24 @@
+/**
+ * Delays the responses to a flood of logins. A client that waits for its responses can then take
+ * only a small share of the processor, and no login is rejected for that.
+ */
+
+/** Responses per second, after the burst. */
+export const PACED_PER_SECOND = 200;
+/** Responses that aren't delayed, so that a fleet of clients can start at once. */
+export const PACED_BURST = 1000;
+export const PACED_DELAY_MS_MAX = 2000;
+
+const INTERVAL_MS = 1000 / PACED_PER_SECOND;
+
+export class Pace {
+  /** When the latest response was due, in monotonic ms. */
+  #dueMs = Number.NEGATIVE_INFINITY;
+
+  /** Counts a response, and returns how long it must wait. */
+  nextDelayMs(nowMs: number): number {
+    const dueMs = Math.max(this.#dueMs, nowMs - PACED_BURST * INTERVAL_MS) + INTERVAL_MS;
+    this.#dueMs = Math.min(dueMs, nowMs + PACED_DELAY_MS_MAX);
+    return Math.max(0, this.#dueMs - nowMs);
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Until when each login token is valid. Every use renews a token, as with etcd's default tokens
+ * (server/auth/simple_token.go). Nodes copy each other's renewals (service/admin/login-sync.ts),
+ * and the latest one wins.
+ *
+ * A token is renewed for a little more than its lifetime, so most uses change nothing. One that is
+ * used only just after its login needs no entry: etcd's Go client logs in for every stream.
+ */
+import { randomUUID } from "node:crypto";
+import type { Renewal, RenewalPage } from "../../service/index.ts";
+
+/** About 6 MiB. */
+export const RENEWALS_MAX = 32_768;
+/** A full table shrinks to this size, so that it's rarely sorted. */
+const RENEWALS_KEPT = 28_672;
+/** At most 220 KiB as JSON. */
+export const PAGE_RENEWALS_MAX = 2048;
+/** A token in constant use is renewed this many times per lifetime. */
+const RENEWALS_PER_LIFETIME = 8;
+
+/** What a login token says about itself. */
+export interface Login {
+  /** Its `jti`, which isn't a secret. */
+  readonly id: string;
+  readonly credentialId: string;
+  /** When it expires if it's never used, in milliseconds since 1970. */
+  readonly expiresAtMs: number;
+}
+
+interface Entry extends Renewal {
+  readonly sequence: number;
+}
+
+export interface RenewalLimits {
+  readonly lifetimeMs: number;
+  /** Also gives other nodes the time to learn of a renewal at the last moment. */
+  readonly clockSkewMs: number;
+}
+
+export class Renewals {
+  /** Called after each change. */
+  onChange: () => void = () => undefined;
+  readonly #limits: RenewalLimits;
+  readonly #extraMs: number;
+  /** By token ID, in the order of their sequence numbers. */
+  readonly #entries = new Map<string, Entry>();
+  /** The latest evicted expiry of each password. Nodes would pass such entries around forever. */
+  readonly #evictedUntilMs = new Map<string, number>();
+  /** Tells the cursors of this process from those of others. */
+  readonly #run = randomUUID();
+  #sequence = 0;
+
+  constructor(limits: RenewalLimits) {
+    this.#limits = limits;
+    this.#extraMs = Math.ceil(limits.lifetimeMs / RENEWALS_PER_LIFETIME);
+  }
+
+  /** When a token expires unless it's used again, including the allowed clock skew. */
+  notAfterMs(login: Login): number {
+    return this.#untilMs(login) + this.#limits.clockSkewMs;
+  }
+
+  /** Keeps a token valid for at least its lifetime from now. */
+  renew(login: Login, nowMs: number): void {
+    const wantedMs = nowMs + this.#limits.lifetimeMs;
+    if (wantedMs <= this.#untilMs(login)) return;
+    this.#set({ ...login, untilMs: Math.ceil(wantedMs) + this.#extraMs });
+  }
+
+  /** Adds the renewals of another node, or of an earlier process. */
+  merge(renewals: readonly Renewal[], nowMs: number): void {
+    const { lifetimeMs, clockSkewMs } = this.#limits;
+    // The clock of the other node may have been far ahead.
+    const latestMs = Math.ceil(nowMs) + lifetimeMs + this.#extraMs + clockSkewMs;
+    for (const { id, credentialId, untilMs: claimedMs } of renewals) {
+      const untilMs = Math.min(claimedMs, latestMs);
+      const knownMs = this.#entries.get(id)?.untilMs ?? this.#evictedUntilMs.get(credentialId) ?? 0;
+      if (untilMs > Math.max(knownMs, nowMs - clockSkewMs))
+        this.#set({ id, credentialId, untilMs });
+    }
+  }
+
+  /** @param cursor of the previous page. With any other text, the first page is returned. */
+  since(cursor: string, renewalsMax: number = PAGE_RENEWALS_MAX): RenewalPage {
+    const [run, after] = cursor.split(" ");
+    let last = run === this.#run ? Number(after) : 0;
+    const renewals: Renewal[] = [];
+    const entries = last === this.#sequence ? [] : this.#entries.values();
+    for (const { id, credentialId, untilMs, sequence } of entries) {
+      if (sequence <= last) continue;
+      if (renewals.length === renewalsMax) {
+        return { renewals, cursor: `${this.#run} ${last}`, hasMore: true };
+      }
+      renewals.push({ id, credentialId, untilMs });
+      last = sequence;
+    }
+    return { renewals, cursor: `${this.#run} ${this.#sequence}`, hasMore: false };
+  }
+
+  forgetExpired(nowMs: number): void {
+    const expiredMs = nowMs - this.#limits.clockSkewMs;
+    for (const { id, untilMs } of this.#entries.values()) {
+      if (untilMs <= expiredMs) this.#entries.delete(id);
+    }
+    for (const [credentialId, untilMs] of this.#evictedUntilMs) {
+      if (untilMs <= expiredMs) this.#evictedUntilMs.delete(credentialId);
+    }
+  }
+
+  #untilMs({ id, expiresAtMs }: Login): number {
+    return Math.max(expiresAtMs + this.#extraMs, this.#entries.get(id)?.untilMs ?? 0);
+  }
+
+  #set({ id, credentialId, untilMs }: Renewal): void {
+    this.#sequence += 1;
+    this.#entries.delete(id);
+    this.#entries.set(id, { id, credentialId, untilMs, sequence: this.#sequence });
+    if (this.#entries.size > RENEWALS_MAX) this.#evict();
+    this.onChange();
+  }
+
+  /** The passwords with the most tokens lose their least recently used ones. */
+  #evict(): void {
+    const byPassword = Map.groupBy(this.#entries.values(), ({ credentialId }) => credentialId);
+    const ranked = [...byPassword.values()].flatMap((entries) =>
+      entries.sort((a, b) => b.untilMs - a.untilMs).map((entry, rank) => ({ entry, rank })),
+    );
+    for (const { entry } of ranked.sort((a, b) => a.rank - b.rank).slice(RENEWALS_KEPT)) {
+      const { id, credentialId, untilMs } = entry;
+      this.#entries.delete(id);
+      const beforeMs = this.#evictedUntilMs.get(credentialId) ?? 0;
+      this.#evictedUntilMs.set(credentialId, Math.max(beforeMs, untilMs));
+    }
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Copies the renewals of login tokens between nodes, so that a token in use at one node stays valid
+ * at all. Each node regularly asks the other members, and one member of every other shard, for what
+ * has changed. It passes on what it has learned. No request waits for this, and it needs no leader.
+ */
+import type { JsonSchema } from "@kvcluster/protocol";
+import Type from "typebox";
+import type { NodeService } from "../../replica/index.ts";
+import type { Renewal, RenewalPage } from "../../shards/index.ts";
+import type { ShardAccess } from "../gate.ts";
+import type { MemberQueries, Query } from "./member-queries.ts";
+
+/** The port to this node's renewals. auth/ implements it. */
+export interface LoginRenewals {
+  /** How often other nodes must be asked. */
+  readonly intervalMs: number;
+  hasUsers(): boolean;
+  /** @param cursor of the previous page; empty for the first one */
+  since(cursor: string): RenewalPage;
+  merge(renewals: readonly Renewal[]): void;
+}
+
+const shortText = Type.String({ maxLength: 64 });
+
+/** JSON schema of {@link RenewalPage}. */
+export const renewalPageSchema: JsonSchema<RenewalPage> = Type.Unsafe(
+  Type.Object({
+    renewals: Type.Array(
+      Type.Object({ id: shortText, credentialId: shortText, untilMs: Type.Integer() }),
+    ),
+    cursor: shortText,
+    hasMore: Type.Boolean(),
+  }),
+);
+
+const TIMEOUT_MS = 2000;
+/** The interval of a node that has just started. */
+const CATCH_UP_INTERVAL_MS = 100;
+/** How long a node that is otherwise ready waits for the first response. */
+const CATCH_UP_MS_MAX = 2000;
+/** From one node in one round. More than a full table has. */
+const PAGES_MAX = 32;
+
+type Ask = (cursor: string) => Promise<RenewalPage>;
+
+interface Source {
+  cursor: string;
+  isBusy: boolean;
+}
+
+interface LoginSyncPorts {
+  readonly node: NodeService;
+  readonly shards?: ShardAccess | undefined;
+  /** Left out: nothing is copied. */
+  readonly logins?: LoginRenewals | undefined;
+}
+
+const noLogins: LoginRenewals = {
+  intervalMs: 60_000,
+  hasUsers: () => false,
+  since: () => ({ renewals: [], cursor: "", hasMore: false }),
+  merge: () => undefined,
+};
+
+export class LoginSync {
+  readonly #ports: LoginSyncPorts;
+  readonly #logins: LoginRenewals;
+  readonly #query: Query<string, RenewalPage>;
+  readonly #sources = new Map<string, Source>();
+  #timer: NodeJS.Timeout | undefined;
+  #isCatchingUp = false;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
+  /** In monotonic ms. null until the replica is ready. */
+  #readySinceMs: number | null = null;
+
+  constructor(queries: MemberQueries, ports: LoginSyncPorts) {
+    this.#ports = ports;
+    this.#logins = ports.logins ?? noLogins;
+    this.#query = queries.define<string, RenewalPage>({
+      name: "logins",
+      request: Type.Unsafe(shortText),
+      response: renewalPageSchema,
+      respond: (_node, cursor) => this.#logins.since(cursor),
+    });
+    ports.shards?.serveLogins?.((cursor) => this.#logins.since(cursor));
+  }
+
+  /** A node that has just started would reject the tokens that were renewed while it was down. */
+  get isCatchingUp(): boolean {
+    return this.#isCatchingUp && !this.#hasWaitedEnough();
+  }
+
+  start(): void {
+    this.#isCatchingUp = this.#logins.hasUsers();
+    this.#round();
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+
+  #round(): void {
+    const { intervalMs } = this.#logins;
+    this.#isCatchingUp = this.isCatchingUp;
+    // A node may never become ready, for example because it was removed. It mustn't ask in a loop.
+    const isWaiting = this.#isCatchingUp && !this.#isReady();
+    if (!isWaiting || performance.now() - this.#askedAtMs >= intervalMs) this.#askAll();
+    const waitMs = this.#isCatchingUp ? CATCH_UP_INTERVAL_MS : intervalMs;
+    this.#timer = setTimeout(() => this.#round(), waitMs).unref();
+  }
+
+  #askAll(): void {
+    const others = this.#logins.hasUsers() ? this.#others() : new Map<string, Ask>();
+    for (const name of this.#sources.keys()) if (!others.has(name)) this.#sources.delete(name);
+    for (const [name, ask] of others) {
+      const source = this.#sources.get(name) ?? { cursor: "", isBusy: false };
+      this.#sources.set(name, source);
+      this.#askedAtMs = performance.now();
+      if (!source.isBusy) void this.#copy(source, ask);
+    }
+  }
+
+  #isReady(): boolean {
+    return this.#ports.node.replica()?.status().ready === true;
+  }
+
+  #hasWaitedEnough(): boolean {
+    if (!this.#isReady()) return false;
+    this.#readySinceMs ??= performance.now();
+    return this.#others().size === 0 || performance.now() - this.#readySinceMs >= CATCH_UP_MS_MAX;
+  }
+
+  #others(): ReadonlyMap<string, Ask> {
+    const others = new Map<string, Ask>();
+    const { node, shards } = this.#ports;
+    for (const { id, name } of node.replica()?.status().raft.configuration.members ?? []) {
+      if (name === node.name) continue;
+      others.set(`member ${id}`, (cursor) => this.#query(id, cursor, TIMEOUT_MS));
+    }
+    const topology = shards?.current()?.topology;
+    if (topology === undefined) return others;
+    for (const shard of topology.shards) {
+      if (shard === topology.own) continue;
+      others.set(`shard ${shard.number}`, (cursor) =>
+        shard.call("logins", cursor, topology.deadline(TIMEOUT_MS)),
+      );
+    }
+    return others;
+  }
+
+  async #copy(source: Source, ask: Ask): Promise<void> {
+    source.isBusy = true;
+    for (let pages = 0; pages < PAGES_MAX; pages += 1) {
+      // The next round asks again. Connections to other nodes report their own failures.
+      const page = await ask(source.cursor).catch(() => null);
+      if (page === null) break;
+      this.#logins.merge(page.renewals);
+      source.cursor = page.cursor;
+      if (page.hasMore) continue;
+      this.#isCatchingUp = false;
+      break;
+    }
+    source.isBusy = false;
+  }
+}
