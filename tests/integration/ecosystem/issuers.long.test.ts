@@ -1,10 +1,10 @@
 /** Nodes accept the tokens and key sets of Vault and of Kubernetes. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { makeKeyPair } from "../../../node/testing/auth/auth.ts";
 import { labHome } from "../../kubernetes/harness/lab.test-kit.ts";
 import { trustedKey } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -75,10 +75,6 @@ test("Vault's tokens of every algorithm work, also after many rotations", DEADLI
   });
 });
 
-function toPem(key: KeyObject): string {
-  return key.export({ type: "pkcs8", format: "pem" }).toString();
-}
-
 test("a service account's token from a real API server works", DEADLINE, async (t) => {
   await onSite(t, { users: {} }, async (site) => {
     const bin = (name: string): string => join(labHome(), "bin", name);
@@ -86,18 +82,20 @@ test("a service account's token from a real API server works", DEADLINE, async (
     const etcd = `http://127.0.0.1:${clients}`;
     const urls = [`--listen-client-urls=${etcd}`, `--advertise-client-urls=${etcd}`];
     site.start([bin("etcd"), ...urls, `--listen-peer-urls=http://127.0.0.1:${peers}`]);
-    const signing = toPem(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey);
-    const former = toPem(generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey);
+    const signing = makeKeyPair("ES256");
+    const known = makeKeyPair("RS256").publicPem + signing.publicPem;
     const issuer = "https://kubernetes.default.svc";
-    site.start([
+    const apiServer = site.start([
       bin("kube-apiserver"),
       ...[`--etcd-servers=${etcd}`, "--bind-address=127.0.0.1", `--secure-port=${port}`],
       ...["--advertise-address=192.0.2.1", "--endpoint-reconciler-type=none", "--cert-dir=certs"],
       `--token-auth-file=${site.write("tokens.csv", "admin,admin,1,system:masters\n")}`,
       `--service-account-issuer=${issuer}`,
-      `--service-account-key-file=${site.write("keys.pem", former + signing)}`,
-      `--service-account-signing-key-file=${site.write("signing.pem", signing)}`,
+      `--service-account-key-file=${site.write("keys.pem", known)}`,
+      `--service-account-signing-key-file=${site.write("signing.pem", signing.privatePem)}`,
     ]);
+    // It doesn't shut down without its etcd.
+    await using _stop = { [Symbol.asyncDispose]: () => apiServer.stop("SIGKILL") };
     const kubectl = async (...args: string[]): Promise<string> => {
       const server = [`--server=https://127.0.0.1:${port}`, "--token=admin"];
       const flags = [...server, `--certificate-authority=${site.directory}/certs/apiserver.crt`];
@@ -107,6 +105,7 @@ test("a service account's token from a real API server works", DEADLINE, async (
     };
     await eventually("the API server is up", () => kubectl("create", "serviceaccount", "web"), {
       withinMs: 120_000,
+      everyMs: 1000,
     });
     await assertAccepted(site, {
       key: { issuer, jwksFile: site.write("jwks", await kubectl("get", "--raw=/openid/v1/jwks")) },
