@@ -104,7 +104,7 @@ test(
     );
     assert.deepEqual([await other.statusWith(token), await own.statusWith(idle.token)], [0, 16]);
     assert.equal(await own.statusWith(token.replace("eyJ", "eyK")), 16);
-    assert.equal((await other.logIn("app", token)).status, 3);
+    assert.equal((await other.logIn("app", idle.token)).status, 3);
     renewer.output = "";
     await etcdctl.run("put", "app/b", "late");
     await eventually(
