@@ -13,5 +13,5 @@ test("the delay has a limit, and ends soon after a flood of any size", () => {
   const pace = new Pace();
   for (let at = 0; at < 100_000; at += 1) pace.nextDelayMs(0);
   assert.equal(pace.nextDelayMs(0), PACED_DELAY_MS_MAX);
-  assert.equal(pace.nextDelayMs(PACED_DELAY_MS_MAX + 10), 0);
+  assert.equal(pace.nextDelayMs(PACED_DELAY_MS_MAX + 100), 0);
 });

@@ -4,7 +4,7 @@
  */
 
 /** Responses per second, after the burst. */
-export const PACED_PER_SECOND = 200;
+export const PACED_PER_SECOND = 100;
 /** Responses that aren't delayed, so that a fleet of clients can start at once. */
 export const PACED_BURST = 1000;
 export const PACED_DELAY_MS_MAX = 2000;
