@@ -16,8 +16,8 @@ import (
 // The quiet user pauses this long between its requests.
 const quietPause = 10 * time.Millisecond
 
-// A request that takes longer has failed.
-const requestTimeout = 5 * time.Second
+// A request of the quiet user that takes longer has failed.
+const quietTimeout = 5 * time.Second
 
 // Each watch of a flood replays this many revisions.
 const replayedRevisions = 100
@@ -76,8 +76,8 @@ func floodRequest(kind string, client *etcd.Client) func(context.Context) error 
 	panic("unknown flood " + kind)
 }
 
-func timed(request func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+func timed(timeout time.Duration, request func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return request(limited)
 }
@@ -90,7 +90,7 @@ func flood(kind string) {
 	start := time.Now()
 	go together(order.InFlight, func(int) error {
 		for {
-			if timed(request) == nil {
+			if timed(time.Minute, request) == nil {
 				served.Add(1)
 			}
 		}
@@ -112,7 +112,7 @@ func quiet() {
 	failed := 0
 	for start := time.Now(); len(latencies) == 0 || time.Since(start).Seconds() < order.Seconds; {
 		sent := time.Now()
-		if timed(requests[len(latencies)%len(requests)]) != nil {
+		if timed(quietTimeout, requests[len(latencies)%len(requests)]) != nil {
 			failed++
 		}
 		latencies = append(latencies, time.Since(sent).Seconds()*1000)

@@ -58,8 +58,7 @@ async function runRound(context: BenchContext, target: Target, kind: string): Pr
   const alone = await runQuiet(context, target, seconds);
   const load = { load: `flood ${kind}`, inFlight: FLOOD_IN_FLIGHT, valueBytes: VALUE_BYTES };
   const order = JSON.stringify({ ...target, ...load, user: "flood", keys: KEYS });
-  // A real flood comes from another machine, so its generator gets only the time that is left.
-  const flood = spawn("nice", ["-n", "19", programOf(context), order], {
+  const flood = spawn(programOf(context), [order], {
     stdio: ["pipe", "pipe", "inherit"],
   });
   try {
@@ -121,7 +120,7 @@ async function run(context: BenchContext): Promise<PartReport> {
   const about =
     "A quiet user puts and gets a key in turn, with pauses of 10 ms. Another user keeps " +
     `${FLOOD_IN_FLIGHT} requests in flight at the same member, the leader: puts, lists of 500 ` +
-    "keys, watches that replay 100 revisions, or logins. Its generator has the lowest priority. " +
+    "keys, watches that replay 100 revisions, or logins. " +
     `No limits are configured. Medians of ${context.sizes.rounds} rounds; etcd is in parentheses.`;
   const cells = table([...head, "Failed requests", "The flood's requests a second"], rows);
   return { text: `${about}\n\n${cells}`, measurements: [] };

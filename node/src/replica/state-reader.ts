@@ -50,6 +50,8 @@ export interface ScanRequest {
   readonly grouping?: KeyGrouping;
   /** Default: `visible`. */
   readonly window?: HistoryWindow;
+  /** Awaited between the time slices of a scan in this process. Default: one turn of the loop. */
+  readonly defer?: () => Promise<void>;
 }
 
 export type ReadFailure = "REVISION_COMPACTED" | "REVISION_IN_FUTURE";

@@ -18,9 +18,9 @@ import type { ClientCertificate, Identity, Permission } from "./authorization.ts
 import type { Caller, Gate } from "./gate.ts";
 import type { Clients, ClientUsage } from "./limits/clients.ts";
 import type { Connections } from "./limits/connections.ts";
-import type { FairShares } from "./limits/fair-shares.ts";
+import type { FairQueue, Lane } from "./limits/fair-queue.ts";
 import type { MemoryBudget, MemoryClient, MemoryKind } from "./limits/memory-budget.ts";
-import type { Rate, Waits } from "./limits/rate.ts";
+import type { Waits } from "./limits/rate.ts";
 
 /**
  * Who may call a method. Others are rejected before the body is read.
@@ -67,7 +67,7 @@ export interface AdmissionPorts {
   readonly gate: Gate;
   readonly clients: Clients;
   readonly connections: Connections;
-  readonly shares: FairShares;
+  readonly queue: FairQueue;
   readonly memory: MemoryBudget;
   readonly audit: Audit | null;
 }
@@ -137,6 +137,7 @@ export class AdmittedCall {
   #prepaidBytes = 0;
   #requests = 0;
   readonly #waits: Waits = { ends: null };
+  #hasStarted = false;
   #isFinished = false;
   #isClosed = false;
 
@@ -257,7 +258,7 @@ export class AdmittedCall {
     if (!this.#isOpen || this.#rules.isLogin) return undefined;
     const usage = this.#requests > 1 ? this.#usage : null;
     const paced = usage === null ? undefined : clients.paceRequest(usage, this.#waits);
-    return paced === undefined ? this.#turn() : paced.then(() => this.#turn());
+    return paced === undefined ? this.#turn(bytes) : paced.then(() => this.#turn(bytes));
   }
 
   /** Waits until a stream may send a message of about this size. Authorize it afterwards. */
@@ -266,16 +267,15 @@ export class AdmittedCall {
     if (usage === null || !this.#isOpen) return undefined;
     this.#prepaidBytes += bytes;
     const paced = this.#shared.clients.paceBytes(usage, bytes, this.#waits);
-    return paced === undefined ? this.#turn() : paced.then(() => this.#turn());
+    return paced === undefined ? this.#turn(bytes) : paced.then(() => this.#turn(bytes));
   }
 
   /** Counts bytes that were received or sent against the client's rate. */
   count(bytes: number): void {
     const prepaidBytes = Math.min(bytes, this.#prepaidBytes);
     this.#prepaidBytes -= prepaidBytes;
-    const { clients, shares } = this.#shared;
+    const { clients } = this.#shared;
     if (this.#usage !== null) clients.count(this.#usage, bytes - prepaidBytes);
-    shares.count(this.#share, bytes);
   }
 
   /**
@@ -288,14 +288,15 @@ export class AdmittedCall {
     this.#isFinished = true;
     this.#endWaits();
     this.keepRequest(0);
-    const { clients, shares, audit } = this.#shared;
+    const { clients, queue, audit } = this.#shared;
+    queue.endRequest(this.#lane, this.#waits);
     if (this.#usage !== null) clients.leave(this.#usage, this.#isInFlight);
     if (error === null || !isRejection(error)) return undefined;
     const { name: method, peer } = this.#source;
     const rejection = { action: "call", about: { method }, error };
     recordRejection(audit, { identity: this.identity, peer }, rejection);
     if (error.extras.delay !== undefined || this.#isClosed) return error.extras.delay;
-    return shares.turn(this.#share, this.#waits);
+    return queue.nextMessage(this.#lane, this.#waits, 0);
   }
 
   /** Reports that the transport has sent everything, or that the client has left. */
@@ -312,9 +313,9 @@ export class AdmittedCall {
    * @throws ApiError LOGIN_FAILED, LIMIT_REACHED, OVERLOADED
    */
   async logIn(request: LoginRequest): Promise<LoginResponse & { identity: Identity }> {
-    const { gate, clients, shares } = this.#shared;
+    const { gate, clients, queue } = this.#shared;
     const login = await gate.logIn(request, this.#source.peer);
-    if (this.#isOpen) await shares.turn(clients.shareOf(login.identity), this.#waits);
+    if (this.#isOpen) await queue.nextMessage(clients.laneOf(login.identity), this.#waits, 0);
     return login;
   }
 
@@ -324,8 +325,13 @@ export class AdmittedCall {
     if (!this.#shared.unfinished.delete(this)) this.#shared.complete.delete(this);
   }
 
-  get #share(): Rate {
-    return (this.owner && this.#usage?.share) ?? this.#shared.shares.anonymous;
+  get #lane(): Lane {
+    return (this.owner && this.#usage?.lane) ?? this.#shared.queue.anonymous;
+  }
+
+  /** Whether the client has left, so that no work should be done for it. */
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   get #isOpen(): boolean {
@@ -353,12 +359,16 @@ export class AdmittedCall {
     else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(caller, "read");
   }
 
-  #turn(): Promise<void> | undefined {
+  #turn(bytes: number): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
-    const { shares } = this.#shared;
+    const [{ queue }, lane] = [this.#shared, this.#lane];
     // Monitoring and the operator are always there, and don't need a low latency.
-    if (this.owner !== null && this.#rules.access !== "admin") shares.noteActive(this.#share);
-    return shares.turn(this.#share, this.#waits);
+    if (this.owner === null || this.#rules.access === "admin")
+      return queue.nextMessage(lane, this.#waits, bytes);
+    queue.noteActive(lane);
+    if (!this.#isInFlight || this.#hasStarted) return queue.nextMessage(lane, this.#waits, bytes);
+    this.#hasStarted = true;
+    return queue.startRequest(lane, this.#waits, bytes);
   }
 
   #endWaits(): void {

@@ -20,7 +20,7 @@ import { ShardForwarding } from "./admin/shard-forwarding.ts";
 import { Sharding } from "./admin/sharding.ts";
 import { Admission } from "./admission.ts";
 import type { Audit } from "./audit.ts";
-import type { Authorizer } from "./authorization.ts";
+import type { Authorizer, Identity } from "./authorization.ts";
 import { Gate, type ShardAccess } from "./gate.ts";
 import { IdempotentWriter } from "./kv/idempotency.ts";
 import { Keys } from "./kv/keys.ts";
@@ -30,7 +30,7 @@ import { Leases } from "./lease/leases.ts";
 import { Locks } from "./lease/locks.ts";
 import { Clients, type ClientsPorts } from "./limits/clients.ts";
 import { Connections } from "./limits/connections.ts";
-import { FairShares } from "./limits/fair-shares.ts";
+import { FairQueue } from "./limits/fair-queue.ts";
 import { MemoryBudget } from "./limits/memory-budget.ts";
 import { Quotas } from "./limits/quotas.ts";
 import { Scheduler } from "./limits/scheduler.ts";
@@ -120,7 +120,7 @@ export class Service {
   /** Unauthenticated. Exposes no secrets. */
   readonly facts: PublicFacts;
   /** Every API runs its long synchronous work here, so that Raft's heartbeats aren't delayed. */
-  readonly scheduler: Scheduler = new Scheduler();
+  readonly scheduler: Scheduler;
   /** Every API reserves the memory of its requests and responses here. */
   readonly memory: MemoryBudget;
   readonly watchBuffers: WatchBuffers;
@@ -130,17 +130,18 @@ export class Service {
     const { limits } = config;
     this.memory = new MemoryBudget(limits);
     this.watchBuffers = new WatchBuffers(this.memory);
+    const nowMs = (): number => performance.now();
+    const queue = new FairQueue({ nowMs, busyMs: () => performance.eventLoopUtilization().active });
+    this.scheduler = new Scheduler(nowMs, queue);
     const tasks = this.scheduler.reads;
     const { requestsInFlightMax } = limits;
-    const nowMs = (): number => performance.now();
-    const shares = new FairShares(nowMs);
-    this.clients = new Clients({ requestsInFlightMax, shares, nowMs, log: ports.log });
+    this.clients = new Clients({ requestsInFlightMax, queue, nowMs, log: ports.log });
     this.connections = new Connections(limits.connectionsMax);
     const audit = ports.audit ?? null;
     const gate = new Gate(node, { authorizer, audit, tasks, clients: this.clients, shards });
     this.gate = gate;
     const { clients, connections, memory } = this;
-    this.admission = new Admission({ gate, shares, audit, clients, connections, memory });
+    this.admission = new Admission({ gate, queue, audit, clients, connections, memory });
     this.quotas = new Quotas(
       storeUsageOf(ports.usage ?? noUsage, node, () => shards?.current() ?? null),
     );
@@ -155,7 +156,18 @@ export class Service {
     });
     const { quotas } = this;
     const counts = createCountCache();
-    const shared = { sealer, writer, tasks, limits, memory, counts, leases: this.leases };
+    const nextSlice = (client: Identity | null): Promise<void> =>
+      queue.nextSlice(client === null ? queue.anonymous : clients.laneOf(client));
+    const shared = {
+      sealer,
+      writer,
+      tasks,
+      limits,
+      memory,
+      counts,
+      nextSlice,
+      leases: this.leases,
+    };
     this.keys = new Keys(gate, shared);
     this.transactions = new Transactions(gate, { ...shared, quotas });
     this.freshness = new Freshness(node, config);

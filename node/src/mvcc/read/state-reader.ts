@@ -213,13 +213,16 @@ export class EngineReader implements StateReader {
     this.#assertOpen();
     const { window = "visible" } = request;
     return await this.#track(
-      this.#fence.scan(request, (ceiling) => this.#scanner(window, ceiling).scan(request)),
+      this.#fence.scan(request, (ceiling) =>
+        this.#scanner(window, ceiling, request.defer).scan(request),
+      ),
     );
   }
 
-  #scanner(window: HistoryWindow, ceiling: number): RangeScanner {
+  #scanner(window: HistoryWindow, ceiling: number, defer?: ScanRequest["defer"]): RangeScanner {
     const assertOpen = (): void => this.#assertOpen();
-    return new RangeScanner(this.#views[window], this.#options, { assertOpen, ceiling });
+    const options = defer === undefined ? this.#options : { ...this.#options, defer };
+    return new RangeScanner(this.#views[window], options, { assertOpen, ceiling });
   }
 
   async #track<T>(scan: Promise<T>): Promise<T> {

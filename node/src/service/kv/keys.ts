@@ -16,7 +16,14 @@ import type { Proposal } from "../limits/quotas.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
-import { type KeyOfRange, type ReadPorts, ReadView, type StoredKey, toRow } from "./read-view.ts";
+import {
+  type KeyOfRange,
+  nextSlice,
+  type ReadPorts,
+  ReadView,
+  type StoredKey,
+  toRow,
+} from "./read-view.ts";
 import { type RangeQuery, Selection } from "./selection.ts";
 import { checkKey, checkKeyLength, checkRange } from "./sizes.ts";
 import {
@@ -230,7 +237,11 @@ export class Keys {
     const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
     return await this.#reads.memory.pages.run(caller.identity, caller.deadlineMs, async () => {
+      const defer = (): Promise<void> =>
+        nextSlice(this.#reads, { client: caller.identity, call: caller.call });
+      await defer();
       const result = await replica.scan({
+        defer,
         start: from,
         end,
         revision: revision === null ? null : toRevision(revision),
@@ -261,7 +272,12 @@ export class Keys {
       : this.#gate.authorize(caller, [{ verb: "read", ranges: [query.range] }]);
     const coversDirectory = query.range.end === null;
     await replica.catchUp({ ...consistency, coversDirectory }, caller.deadlineMs);
-    const reader = { replica, client: caller.identity, waitMs: caller.deadlineMs };
+    const reader = {
+      replica,
+      client: caller.identity,
+      waitMs: caller.deadlineMs,
+      call: caller.call,
+    };
     const revision = consistency.revision === null ? null : toRevision(consistency.revision);
     return new Selection(new ReadView(this.#reads, reader, { revision, window: "visible" }), query);
   }

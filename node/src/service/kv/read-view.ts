@@ -2,7 +2,6 @@
  * The store at one revision, like etcd's `mvcc.ReadView`. It reads a range of any size page by page
  * and holds nothing in between, so it needs no closing.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import type { LimitsConfig } from "../../config/index.ts";
 import {
@@ -19,7 +18,9 @@ import type {
   ScanRequest,
   ScanResult,
 } from "../../replica/index.ts";
+import { ApiError } from "../api-error.ts";
 import type { Identity, KeyRange } from "../authorization.ts";
+import type { Caller } from "../gate.ts";
 import type { MemoryBudget } from "../limits/memory-budget.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
@@ -75,6 +76,8 @@ export interface ReadPorts {
   readonly memory: MemoryBudget;
   readonly limits: LimitsConfig;
   readonly counts: CountCache;
+  /** Waits until a client may have the next time slice of a scan. */
+  readonly nextSlice: (client: Identity | null) => Promise<void>;
 }
 
 /** The request that a view reads for. */
@@ -83,6 +86,17 @@ export interface Reader {
   readonly client: Identity | null;
   /** How long each page may wait for other clients' pages, in ms. */
   readonly waitMs: number;
+  /** If this call is closed, scans stop. Left out: they always finish. */
+  readonly call?: Caller["call"];
+}
+
+/** Waits for a scan's next time slice. @throws ApiError DEADLINE_EXCEEDED if its client has left */
+export async function nextSlice(
+  ports: ReadPorts,
+  { client, call }: Pick<Reader, "client" | "call">,
+): Promise<void> {
+  if (call?.isClosed) throw new ApiError("DEADLINE_EXCEEDED", "the client has left");
+  await ports.nextSlice(client);
 }
 
 export interface Scan {
@@ -213,9 +227,10 @@ export class ReadView {
     const { pages, counts } = this.ports.memory;
     return await (request.countMax > 0 ? counts : pages).run(client, waitMs, async () => {
       // Hundreds of short ranges must not block the event loop.
-      await nextTurn();
+      const defer = (): Promise<void> => nextSlice(this.ports, this.reader);
+      await defer();
       const at = { revision: this.#revision, window: this.#window };
-      const result = await replica.scan({ ...request, ...at, bytesMax });
+      const result = await replica.scan({ ...request, ...at, bytesMax, defer });
       if (result.type === "failed") throw rejectionOf(result.code, result.revision);
       this.#pin(result.revision);
       return await use(result);

@@ -5,7 +5,7 @@ import type { ClientLimits } from "@kvcluster/protocol";
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { CLIENTS_MAX, Clients, DELAYED_REJECTIONS_MAX, REJECTIONS_PER_SECOND } from "./clients.ts";
-import { FairShares } from "./fair-shares.ts";
+import { FairQueue } from "./fair-queue.ts";
 import type { Waits } from "./rate.ts";
 
 function makeClients(requestsInFlightMax = 1_000_000) {
@@ -13,7 +13,7 @@ function makeClients(requestsInFlightMax = 1_000_000) {
   const lines: object[] = [];
   const clients = new Clients({
     requestsInFlightMax,
-    shares: new FairShares(() => clock.nowMs),
+    queue: new FairQueue({ nowMs: () => clock.nowMs, busyMs: () => 0 }),
     nowMs: () => clock.nowMs,
     log: { info: (fields) => lines.push(fields) },
   });

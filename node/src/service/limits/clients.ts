@@ -13,7 +13,7 @@ import {
 } from "@kvcluster/protocol";
 import { ApiError, type ApiErrorExtras } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
-import type { FairShares } from "./fair-shares.ts";
+import type { FairQueue, Lane } from "./fair-queue.ts";
 import { LineLimit } from "./logging-rate.ts";
 import { Rate, WAIT_MS_MIN, type Waits } from "./rate.ts";
 
@@ -69,8 +69,8 @@ export interface ClientUsage {
   readonly requestRate: Rate;
   readonly byteRate: Rate;
   readonly smallMessageRate: Rate;
-  /** Its share of the node's time. */
-  readonly share: Rate;
+  /** Where its work waits for its turn. */
+  readonly lane: Lane;
   /** When its rejections so far would have been sent at their allowed rate. */
   rejectionsEndMs: number;
   /** This and the next two count from when the client was first seen. */
@@ -82,7 +82,7 @@ export interface ClientUsage {
 export interface ClientsPorts {
   /** For all clients together. */
   readonly requestsInFlightMax: number;
-  readonly shares: FairShares;
+  readonly queue: FairQueue;
   /** Monotonic. */
   readonly nowMs: () => number;
   readonly log: { info(fields: object, message: string): void };
@@ -180,8 +180,8 @@ export class Clients {
     this.#find(identity);
   }
 
-  shareOf(identity: Identity): Rate {
-    return this.#find(identity).share;
+  laneOf(identity: Identity): Lane {
+    return this.#find(identity).lane;
   }
 
   /**
@@ -307,14 +307,14 @@ export class Clients {
 
   #add(name: string, identity: Identity): ClientUsage {
     if (this.#known.size >= this.#forgetAt) this.#forget();
-    const { nowMs, shares } = this.#ports;
+    const { nowMs, queue } = this.#ports;
     const rate = (): Rate => new Rate(BURST_MS, nowMs);
     const client = {
       ...{ identity, limits: noLimits, requests: 0, calls: 0, watches: 0 },
       ...{ leases: new Set<bigint>(), grants: 0 },
       ...{ leasesCheckedMs: Number.NEGATIVE_INFINITY, leasesCheckedFrom: LEASES_CHECKED_MIN },
       ...{ requestRate: rate(), byteRate: rate(), smallMessageRate: rate() },
-      ...{ share: shares.createShare(), rejectionsEndMs: 0 },
+      ...{ lane: queue.createLane(), rejectionsEndMs: 0 },
       ...{ requestsServed: 0, bytesServed: 0, rejected: 0 },
     };
     this.#known.set(name, client);

@@ -46,6 +46,8 @@ const SHARES = {
 } as const;
 /** Pages don't borrow. One thread builds them, so more at a time wouldn't be faster. */
 const PAGE_PARTS = 16;
+/** More pages of one client at a time would lengthen the garbage collector's pauses. */
+const PAGES_PER_CLIENT_MAX = 4;
 /** For a moment, a page exists as rows, as decrypted values, as text and as bytes. */
 const PAGE_COPIES = 4;
 
@@ -254,8 +256,10 @@ export class MemoryBudget {
     this.#pageBytes = PAGE_COPIES * limits.pageBytesMax;
     this.#pageShareBytes = PAGE_PARTS * partBytes;
     const slots = Math.max(1, Math.floor(this.#pageShareBytes / this.#pageBytes));
-    this.pages = new Semaphore(slots);
-    this.counts = new Semaphore(slots);
+    const slotsPerClient = Math.max(1, Math.min(slots - 1, PAGES_PER_CLIENT_MAX));
+    this.pages = new Semaphore(slots, slotsPerClient);
+    // A count keeps no rows, so even the smallest node has a slot for a second client.
+    this.counts = new Semaphore(Math.max(2, slots), slotsPerClient);
     const spare = { bytes: limits.memoryBudgetBytes - this.#pageShareBytes };
     const createPool = (kind: keyof typeof SHARES): Pool => {
       const pool = new Pool(kind, partBytes, spare);

@@ -14,6 +14,26 @@ export interface Waits {
   ends: Set<() => void> | null;
 }
 
+/** Adds a waiter to a queue. Its `end` removes it, and resolves the returned promise. */
+export function addWait<Waiter>(
+  queue: Set<Waiter>,
+  waits: Waits,
+  create: (end: () => void) => Waiter,
+): Promise<void> {
+  waits.ends ??= new Set();
+  const { ends } = waits;
+  return new Promise((resolve) => {
+    const end = (): void => {
+      queue.delete(waiter);
+      ends.delete(end);
+      resolve();
+    };
+    const waiter = create(end);
+    queue.add(waiter);
+    ends.add(end);
+  });
+}
+
 interface Waiter {
   readonly units: number;
   readonly end: () => void;
@@ -66,18 +86,7 @@ export class Rate {
     }
     if (this.#waiters === null) this.#schedule();
     this.#waiters ??= new Set();
-    waits.ends ??= new Set();
-    const [waiters, own] = [this.#waiters, waits.ends];
-    return new Promise((resolve) => {
-      const end = (): void => {
-        waiters.delete(waiter);
-        own.delete(end);
-        resolve();
-      };
-      const waiter = { units, end };
-      waiters.add(waiter);
-      own.add(end);
-    });
+    return addWait(this.#waiters, waits, (end) => ({ units, end }));
   }
 
   #endAfter(units: number, nowMs: number): number {

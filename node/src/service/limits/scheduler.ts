@@ -16,9 +16,15 @@ export const QUEUE_GUARANTEED_MS = 2;
 /** `map` yields after this long, so a read waits for one step of each large batch, not for all. */
 const STEP_MS = 1;
 
+/** While clients wait for their turns, each queue gets only its guaranteed part of a slice. */
+interface Contention {
+  readonly isContended: boolean;
+}
+
 /** What the queues of a scheduler share. */
 interface TimeSlice {
   spentMs: number;
+  readonly clients: Contention;
   readonly monotonicMs: () => number;
   /** Starts a new slice in the next iteration of the event loop. */
   readonly requestNext: () => void;
@@ -39,6 +45,7 @@ export class TaskQueue {
   /** Whether this queue may do more work in the current slice. */
   get hasTime(): boolean {
     if (this.spentMs < QUEUE_GUARANTEED_MS) return true;
+    if (this.#slice.clients.isContended) return false;
     return this.spentMs < QUEUE_MS_MAX && this.#slice.spentMs < TIME_SLICE_MS;
   }
 
@@ -113,8 +120,11 @@ export class Scheduler {
   readonly #slice: TimeSlice;
   #isNextRequested = false;
 
-  constructor(monotonicMs: () => number = () => performance.now()) {
-    this.#slice = { spentMs: 0, monotonicMs, requestNext: () => this.#requestNext() };
+  constructor(
+    monotonicMs: () => number = () => performance.now(),
+    clients: Contention = { isContended: false },
+  ) {
+    this.#slice = { spentMs: 0, clients, monotonicMs, requestNext: () => this.#requestNext() };
     this.reads = new TaskQueue(this.#slice);
     this.sends = new TaskQueue(this.#slice);
     this.bodies = new TaskQueue(this.#slice);

@@ -47,3 +47,16 @@ test("waiting clients are served round-robin", async () => {
   assert.equal(started.join(""), "aabcabaa");
   assert.equal(slots.inUse, 0);
 });
+
+test("one client's tasks leave a slot for another client", async () => {
+  const slots = new Semaphore(3, 2);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const run = (subject: string, task: () => Promise<void>) =>
+    slots.run({ issuer: "", subject }, 60_000, task);
+  const flood = [1, 2, 3, 4].map(() => run("flood", () => promise));
+  await run("quiet", async () => assert.equal(slots.inUse, 3));
+  assert.equal(slots.inUse, 2);
+  resolve();
+  await Promise.all(flood);
+  assert.equal(slots.inUse, 0);
+});

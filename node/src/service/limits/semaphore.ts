@@ -8,12 +8,16 @@ import { clientKey } from "./clients.ts";
 
 export class Semaphore {
   readonly #slots: number;
+  readonly #slotsPerClient: number;
   #inUse = 0;
+  /** The slots in use, by client. */
+  readonly #held = new Map<string, number>();
   /** By client. The first client is served next. */
   readonly #waiting = new Map<string, (() => void)[]>();
 
-  constructor(slots: number) {
+  constructor(slots: number, slotsPerClient: number = slots) {
     this.#slots = slots;
+    this.#slotsPerClient = slotsPerClient;
   }
 
   /** The number of tasks that are running. */
@@ -29,15 +33,16 @@ export class Semaphore {
    */
   async run<T>(client: Identity | null, deadlineMs: number, task: () => Promise<T>): Promise<T> {
     const startedMs = performance.now();
-    if (this.#inUse < this.#slots) this.#inUse += 1;
-    else await this.#wait(client === null ? "" : clientKey(client));
+    const key = client === null ? "" : clientKey(client);
+    if (this.#inUse < this.#slots && this.#mayHoldMore(key)) this.#count(key, 1);
+    else await this.#wait(key);
     try {
       if (performance.now() - startedMs >= deadlineMs) {
         throw new ApiError("DEADLINE_EXCEEDED", "timed out while waiting for other large reads");
       }
       return await task();
     } finally {
-      this.#release();
+      this.#release(key);
     }
   }
 
@@ -47,14 +52,27 @@ export class Semaphore {
     return new Promise((resolve) => queue.push(resolve));
   }
 
+  #mayHoldMore(key: string): boolean {
+    return (this.#held.get(key) ?? 0) < this.#slotsPerClient;
+  }
+
+  #count(key: string, change: 1 | -1): void {
+    const held = (this.#held.get(key) ?? 0) + change;
+    if (held === 0) this.#held.delete(key);
+    else this.#held.set(key, held);
+    this.#inUse += change;
+  }
+
   /** Passes the slot to the next client, which then goes to the back of the queue. */
-  #release(): void {
+  #release(releasing: string): void {
+    this.#count(releasing, -1);
     for (const [key, queue] of this.#waiting) {
+      if (!this.#mayHoldMore(key)) continue;
       this.#waiting.delete(key);
+      this.#count(key, 1);
       queue.shift()?.();
       if (queue.length > 0) this.#waiting.set(key, queue);
       return;
     }
-    this.#inUse -= 1;
   }
 }

@@ -1,0 +1,263 @@
+/**
+ * Shares a node's time between clients, without any configured limit. A client that is alone, or
+ * that does little, never waits here. The work of a busy client waits in its own lane, and the
+ * lanes are served round-robin, a little in each turn of the event loop.
+ *
+ * That alone would leave a quiet client behind the hundreds of requests that were already let into
+ * the log. So while one is active, two more rules apply to the lanes:
+ * - Each has a window of requests in progress. It grows while the event loop has time to spare, so
+ *   a slow disk or a distant member doesn't cost throughput.
+ * - They pause while the quiet client's request is served, but for half of the time at most.
+ *
+ * docs/adr/0017-admission.md has the measurements behind the numbers.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { addWait, Rate, type Waits } from "./rate.ts";
+
+/** A client counts as active for this long after its last message. */
+export const ACTIVE_MS = 250;
+/** Work is measured in units: one for a message, and one more for each this many bytes. */
+const BYTES_PER_UNIT = 8192;
+/** A time slice of a scan takes about as long as this many small messages. */
+const SLICE_UNITS = 8;
+/** A client is quiet below this many units a second. */
+export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
+/** The smallest window, and the units of one turn of the event loop. */
+export const WINDOW_MIN = { besideQuiet: 8, amongBusy: 128 } as const;
+/** A request leaves the window after this long, because it may be waiting for something else. */
+export const WINDOW_MS = 20;
+/** The window is adjusted this often. It grows by `factor` while the loop is less busy than this. */
+const GROWTH = { intervalMs: 50, utilizationMax: 0.6, factor: 1.25 } as const;
+export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
+
+/** What the queue remembers of one client. */
+export interface Lane {
+  /** Counts all of its work. */
+  readonly rate: Rate;
+  /** The calls in its window, with the times at which they started. */
+  running: Map<Waits, number> | null;
+}
+
+interface Waiter {
+  readonly units: number;
+  readonly call: Waits;
+  readonly end: () => void;
+}
+
+/** Messages and slices have their own queues, because a full window may be waiting for them. */
+type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
+
+export interface FairQueuePorts {
+  /** Monotonic. */
+  readonly nowMs: () => number;
+  /** The total time for which the event loop has been busy. */
+  readonly busyMs: () => number;
+}
+
+function unitsOf(bytes: number): number {
+  return 1 + bytes / BYTES_PER_UNIT;
+}
+
+/** Its methods return a promise to wait for, or undefined if it's the client's turn already. */
+export class FairQueue {
+  /** For all clients without any permission. */
+  readonly anonymous: Lane;
+  readonly #ports: FairQueuePorts;
+  /** The first lane is served next. */
+  readonly #waiting = new Map<Lane, Queues>();
+  /** The quiet clients whose only request is in progress, with the times at which it started. */
+  readonly #urgent = new Map<Lane, number>();
+  readonly #pauses: Rate;
+  #pausedAtMs: number | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #isDue = false;
+  /** The client that was active last, and when it, any other one and a quiet one were. */
+  #last: Lane | null = null;
+  #lastAtMs = Number.NEGATIVE_INFINITY;
+  #otherAtMs = Number.NEGATIVE_INFINITY;
+  #quietAtMs = Number.NEGATIVE_INFINITY;
+  #window: number = WINDOW_MIN.besideQuiet;
+  /** Since the window was last adjusted. */
+  #period = { startMs: 0, busyMs: 0, wasFull: false };
+
+  constructor(ports: FairQueuePorts) {
+    this.#ports = ports;
+    this.anonymous = this.createLane();
+    this.#pauses = new Rate(PAUSE.burstMs, ports.nowMs);
+    this.#pauses.perSecond = PAUSE.msPerSecond;
+  }
+
+  /** Whether any client waits for its turn. */
+  get isContended(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  createLane(): Lane {
+    const rate = new Rate(QUIET.burstMs, this.#ports.nowMs);
+    rate.perSecond = QUIET.unitsPerSecond;
+    return { rate, running: null };
+  }
+
+  /** Reports a message of a client whose latency matters. Others now have to share with it. */
+  noteActive(lane: Lane): void {
+    if (lane !== this.#last) [this.#last, this.#otherAtMs] = [lane, this.#lastAtMs];
+    this.#lastAtMs = this.#ports.nowMs();
+  }
+
+  /** Waits until a request may start. It's in its client's window until `endRequest`. */
+  startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
+    if (this.#isFree(lane)) return undefined;
+    const nowMs = this.#ports.nowMs();
+    const units = unitsOf(bytes);
+    const running = windowOf(lane, nowMs);
+    if (!this.#isQuiet(lane, units) || running.size >= this.#windowAt(nowMs))
+      return this.#wait(lane, "requests", { call, units });
+    if (running.size === 0) this.#urgent.set(lane, nowMs);
+    running.set(call, nowMs);
+    this.#quietAtMs = nowMs;
+    return undefined;
+  }
+
+  /** Does nothing if the call isn't in the window. */
+  endRequest(lane: Lane, call: Waits): void {
+    if (this.#urgent.size > 0) this.#urgent.delete(lane);
+    if (lane.running?.delete(call)) this.#schedule();
+  }
+
+  /** Waits until a message may be processed or sent. */
+  nextMessage(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
+    const units = unitsOf(bytes);
+    if (this.#isFree(lane) || this.#isQuiet(lane, units)) return undefined;
+    return this.#wait(lane, "messages", { call, units });
+  }
+
+  /** Waits until a scan may continue, and at least for the next turn of the event loop. */
+  nextSlice(lane: Lane): Promise<void> {
+    if (this.#isFree(lane) || this.#isQuiet(lane, SLICE_UNITS)) return nextTurn();
+    return this.#wait(lane, "slices", { call: { ends: null }, units: SLICE_UNITS });
+  }
+
+  #isFree(lane: Lane): boolean {
+    return (
+      this.#isAlone(lane, this.#ports.nowMs()) && !(this.isContended && this.#waiting.has(lane))
+    );
+  }
+
+  #isAlone(lane: Lane, nowMs: number): boolean {
+    return nowMs - (lane === this.#last ? this.#otherAtMs : this.#lastAtMs) >= ACTIVE_MS;
+  }
+
+  /** Counts the units, too. A client that has been busy stays so for `QUIET.memoryMs`. */
+  #isQuiet(lane: Lane, units: number): boolean {
+    const excessMs = lane.rate.waitMs(units);
+    if (lane.rate.waitMs() < QUIET.memoryMs) lane.rate.add(Math.min(units, QUIET.memoryMs));
+    return excessMs <= 0 && !this.#waiting.has(lane);
+  }
+
+  #windowMinAt(nowMs: number): number {
+    return nowMs - this.#quietAtMs < ACTIVE_MS ? WINDOW_MIN.besideQuiet : WINDOW_MIN.amongBusy;
+  }
+
+  #windowAt(nowMs: number): number {
+    return Math.max(this.#window, this.#windowMinAt(nowMs));
+  }
+
+  #wait(lane: Lane, queue: keyof Queues, waiter: Omit<Waiter, "end">): Promise<void> {
+    const queues = this.#waiting.get(lane) ?? {
+      requests: new Set(),
+      messages: new Set(),
+      slices: new Set(),
+    };
+    this.#waiting.set(lane, queues);
+    this.#urgent.delete(lane);
+    this.#schedule();
+    return addWait(queues[queue], waiter.call, (end) => ({ ...waiter, end }));
+  }
+
+  #schedule(): void {
+    if (this.#isDue || !this.isContended) return;
+    this.#isDue = true;
+    setImmediate(() => {
+      this.#isDue = false;
+      this.#serve();
+    });
+  }
+
+  #serve(): void {
+    clearTimeout(this.#timer);
+    const nowMs = this.#ports.nowMs();
+    const pauseMs = this.#pauseMs(nowMs);
+    if (pauseMs === 0 && this.#serveLanes(nowMs)) this.#schedule();
+    else if (this.isContended)
+      this.#timer = setTimeout(() => this.#serve(), pauseMs || WINDOW_MS / 4);
+  }
+
+  /** Returns how long the lanes must wait for a quiet client, and counts the last pause. */
+  #pauseMs(nowMs: number): number {
+    if (this.#pausedAtMs !== null)
+      this.#pauses.add(Math.min(nowMs - this.#pausedAtMs, PAUSE.msMax));
+    this.#pausedAtMs = null;
+    for (const [lane, startedMs] of this.#urgent) {
+      const leftMs = startedMs + PAUSE.msMax - nowMs;
+      if (leftMs <= 0) this.#urgent.delete(lane);
+      else if (this.#pauses.waitMs() > 0) return 0;
+      else {
+        this.#pausedAtMs = nowMs;
+        return leftMs;
+      }
+    }
+    return 0;
+  }
+
+  /** Serves one turn of the event loop. Returns false if all waiters are behind full windows. */
+  #serveLanes(nowMs: number): boolean {
+    this.#adjustWindow(nowMs);
+    const full: [Lane, Queues][] = [];
+    let [units, hasServed] = [0, false];
+    // The iteration also visits a lane that is added again, for another round.
+    for (const [lane, queues] of this.#waiting) {
+      if (units >= this.#windowMinAt(nowMs)) break;
+      this.#waiting.delete(lane);
+      const waiters = this.#takeNext(lane, queues, nowMs);
+      hasServed ||= waiters.length > 0;
+      if (!this.#isAlone(lane, nowMs)) for (const waiter of waiters) units += waiter.units;
+      if (Object.values(queues).every(({ size }) => size === 0)) continue;
+      if (waiters.length > 0) this.#waiting.set(lane, queues);
+      else full.push([lane, queues]);
+    }
+    for (const [lane, queues] of full) this.#waiting.set(lane, queues);
+    this.#period.wasFull ||= full.length > 0;
+    return hasServed;
+  }
+
+  /** Ends the first wait in each of a lane's queues, as far as its window allows. */
+  #takeNext(lane: Lane, { requests, messages, slices }: Queues, nowMs: number): readonly Waiter[] {
+    const running = windowOf(lane, nowMs);
+    const hasRoom = running.size < this.#windowAt(nowMs) || this.#isAlone(lane, nowMs);
+    const [[request], [message], [slice]] = [hasRoom ? requests : [], messages, slices];
+    if (request !== undefined) running.set(request.call, nowMs);
+    const waiters = [request, message, slice].filter((one) => one !== undefined);
+    for (const { end } of waiters) end();
+    return waiters;
+  }
+
+  #adjustWindow(nowMs: number): void {
+    const { startMs, busyMs, wasFull } = this.#period;
+    if (nowMs - startMs < GROWTH.intervalMs) return;
+    this.#period = { startMs: nowMs, busyMs: this.#ports.busyMs(), wasFull: false };
+    const utilization = (this.#period.busyMs - busyMs) / (nowMs - startMs);
+    const grows = wasFull && utilization < GROWTH.utilizationMax;
+    const window = grows ? this.#window * GROWTH.factor : this.#window / GROWTH.factor;
+    this.#window = Math.max(WINDOW_MIN.besideQuiet, window);
+  }
+}
+
+/** Returns the calls in a lane's window, without those that have been there for too long. */
+function windowOf(lane: Lane, nowMs: number): Map<Waits, number> {
+  lane.running ??= new Map();
+  for (const [call, startedMs] of lane.running) {
+    if (nowMs - startedMs < WINDOW_MS) break;
+    lane.running.delete(call);
+  }
+  return lane.running;
+}
