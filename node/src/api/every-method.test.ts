@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { verbs } from "@kvcluster/protocol";
 import { generatePassword } from "../../../client/src/password.ts";
 import { useLoopClock } from "../../../tests/loop-clock.test-kit.ts";
 import { bytes, putOf, watchOf } from "../../testing/api/grpc/requests.ts";
@@ -82,7 +83,10 @@ const DENIED = /^40[13]|permission denied|user name is empty/;
 test("a token without the method's verb is rejected before the body has arrived", async () => {
   await using node = await start({});
   for (const endpoint of guarded) {
-    const tokens = endpoint.rules.access === "token" ? [null] : [null, node.bearer([])];
+    const { access } = endpoint.rules;
+    const others = verbs.filter((verb) => !access.toLowerCase().includes(verb));
+    const weak = [node.bearer([]), node.bearer([{ prefix: "", verbs: others }])];
+    const tokens = access === "token" ? [null] : [null, ...weak];
     for (const token of tokens) {
       const call = node.open(endpoint, token, unfinished).begin(500);
       const outcome = endpoint.api === "gateway" ? await outcomeOf(call) : await call.head;
@@ -90,6 +94,29 @@ test("a token without the method's verb is rejected before the body has arrived"
       call.close();
     }
   }
+});
+
+test("clients without permissions can call only what docs/security.md lists for them", () => {
+  const namesOf = (access: string): readonly string[] => {
+    const open = endpoints.filter(({ api, rules }) => api !== "gateway" && rules.access === access);
+    return [...new Set(open.map(({ name }) => name.replace(/^\/.*\//, "")))].sort();
+  };
+  assert.deepEqual(namesOf("public"), [
+    ...["Authenticate", "Check", "GET /", "GET /console", "GET /errors/{code}"],
+    ...["GET /livez", "GET /readyz", "GET /startupz", "POST /v1/login"],
+  ]);
+  assert.deepEqual(namesOf("token"), [
+    ...[
+      "Alarm",
+      "AuthStatus",
+      "Defragment",
+      "GET /v1/access",
+      "GET /v1/leases",
+      "GET /v1/leases/{id}",
+    ],
+    ...["LeaseKeepAlive", "LeaseLeases", "LeaseTimeToLive", "MemberList"],
+    ...["ServerReflectionInfo", "Status", "Watch"],
+  ]);
 });
 
 test("unfinished calls without permissions leave memory for logins and writes", async () => {

@@ -120,6 +120,8 @@ export class AdmittedCall {
   readonly owner: MemoryClient = null;
   /** Why it must not be served; null if it may. */
   readonly rejection: unknown = null;
+  /** How long its request has waited for its turn. That is a part of its deadline. */
+  waitedMs = 0;
   readonly #shared: Shared;
   readonly #rules: MethodRules;
   readonly #source: CallSource;
@@ -368,7 +370,12 @@ export class AdmittedCall {
     queue.noteActive(lane);
     if (!this.#isInFlight || this.#hasStarted) return queue.nextMessage(lane, this.#waits, bytes);
     this.#hasStarted = true;
-    return queue.startRequest(lane, this.#waits, bytes);
+    const turn = queue.startRequest(lane, this.#waits, bytes);
+    if (turn === undefined) return undefined;
+    const queuedAtMs = performance.now();
+    return turn.then(() => {
+      this.waitedMs = performance.now() - queuedAtMs;
+    });
   }
 
   #endWaits(): void {

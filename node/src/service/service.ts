@@ -147,27 +147,12 @@ export class Service {
     );
     const queueBytes = Math.min(config.raft.uncommittedBytesMax, config.replica.proposalBytesMax);
     const writer = new IdempotentWriter({ sealer, tasks, quotas: this.quotas, queueBytes });
-    this.leases = new Leases(gate, {
-      writer,
-      limits,
-      clients: this.clients,
-      memory: this.memory,
-      shards,
-    });
-    const { quotas } = this;
+    this.leases = new Leases(gate, { writer, limits, clients, memory, shards });
+    const { quotas, leases } = this;
     const counts = createCountCache();
     const nextSlice = (client: Identity | null): Promise<void> =>
       queue.nextSlice(client === null ? queue.anonymous : clients.laneOf(client));
-    const shared = {
-      sealer,
-      writer,
-      tasks,
-      limits,
-      memory,
-      counts,
-      nextSlice,
-      leases: this.leases,
-    };
+    const shared = { sealer, writer, tasks, limits, memory, counts, nextSlice, leases };
     this.keys = new Keys(gate, shared);
     this.transactions = new Transactions(gate, { ...shared, quotas });
     this.freshness = new Freshness(node, config);

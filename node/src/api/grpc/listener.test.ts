@@ -31,6 +31,7 @@ async function listen(...flags: readonly string[]) {
   return {
     port,
     service,
+    authorization: api.bearer(),
     [Symbol.asyncDispose]: async () => {
       await server.close();
       await api[Symbol.asyncDispose]();
@@ -82,7 +83,9 @@ test("at the limit of connections, a client gets in and an open watch stays", as
     const session = connect(`https://127.0.0.1:${server.port}`, { ca: ca.cert, ...certificate });
     const path = `/etcdserverpb.${method}`;
     const headers = { ":path": path, ":method": "POST", "content-type": "application/grpc" };
-    const stream = session.on("error", () => undefined).request(headers);
+    const stream = session
+      .on("error", () => undefined)
+      .request({ ...headers, authorization: server.authorization });
     if (method.startsWith("Auth")) await once(stream.end(Buffer.alloc(5)).resume(), "close");
     else await new Promise((resolve) => session.once("connect", () => session.ping(resolve)));
     return { session, stream, closed: new Promise((resolve) => session.once("close", resolve)) };

@@ -113,8 +113,8 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
 }
 
 /** Authenticates the client again, for one request to the service. @throws ApiError */
-export function callerOf(call: Call): Caller {
-  return call.admitted.caller(call.deadlineMs);
+export function callerOf({ admitted, deadlineMs }: Call): Caller {
+  return admitted.caller(Math.max(1, deadlineMs - admitted.waitedMs));
 }
 
 /** Responses up to this size are bounded by the number of calls alone. */

@@ -9,7 +9,7 @@
  *   a slow disk or a distant member doesn't cost throughput.
  * - They pause while the quiet client's request is served, but for half of the time at most.
  *
- * docs/adr/0017-admission.md has the measurements behind the numbers.
+ * docs/adr/0017-admission.md explains the rules.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { addWait, Rate, type Waits } from "./rate.ts";

@@ -134,7 +134,7 @@ interface Methods {
     { readonly reads: readonly KeyAt[]; readonly window: HistoryWindow },
     readonly GetResult[],
   ];
-  scan: [ScanRequest, ScanResult];
+  scan: [Omit<ScanRequest, "defer">, ScanResult];
   events: [{ readonly from: EventPosition; readonly bytesMax: number }, EventsResult];
   /** The revision must be one that some shard has reached. */
   advance: [number, null];
