@@ -59,7 +59,7 @@ function limit(description: string) {
 
 const limitFields = {
   requestsPerSecond: limit("Requests per second. The burst size is the same"),
-  bytesPerSecond: limit("Bytes per second of request and response bodies. Watches don't count"),
+  bytesPerSecond: limit("Bytes per second of requests, responses and watch events"),
   requestsInFlight: limit("Concurrent requests"),
   watches: limit("Open watches"),
   leases: limit("Leases created through this node, including one for each write with `ttl`"),

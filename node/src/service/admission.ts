@@ -19,7 +19,8 @@ import type { Caller, Gate } from "./gate.ts";
 import type { Clients, ClientUsage } from "./limits/clients.ts";
 import type { Connections } from "./limits/connections.ts";
 import type { FairQueue, Lane } from "./limits/fair-queue.ts";
-import type { MemoryBudget, MemoryClient, MemoryKind } from "./limits/memory-budget.ts";
+import { Groups } from "./limits/groups.ts";
+import type { MemoryBudget, MemoryKind } from "./limits/memory-budget.ts";
 import type { Waits } from "./limits/rate.ts";
 
 /**
@@ -80,6 +81,9 @@ export const NO_METHOD: MethodRules = {
   requestBytesMax: () => 1024,
 };
 
+/** Maximum size of a user's name and password, and of the HTTP request that has them. */
+export const LOGIN_BYTES_MAX = 4096;
+
 const NO_PERMISSIONS: readonly Permission[] = [];
 /** The HTTP statuses of errors that mean "not allowed", unlike "not found" or "no leader". */
 const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429]);
@@ -94,7 +98,7 @@ export class Admission {
   readonly #shared: Shared;
 
   constructor(ports: AdmissionPorts) {
-    this.#shared = { ...ports, unfinished: new Set(), complete: new Set() };
+    this.#shared = { ...ports, evictable: new Groups(), large: new Set() };
   }
 
   /** Decides on a call by its headers. The transport must `finish` it even if it's rejected. */
@@ -104,9 +108,10 @@ export class Admission {
 }
 
 interface Shared extends AdmissionPorts {
-  /** Calls without an owner that hold memory, oldest first, by the state of their request. */
-  readonly unfinished: Set<AdmittedCall>;
-  readonly complete: Set<AdmittedCall>;
+  /** The calls without an owner that hold memory, by address. */
+  readonly evictable: Groups<AdmittedCall>;
+  /** Those of them that hold more than a login can, oldest first. */
+  readonly large: Set<AdmittedCall>;
 }
 
 /** A call on the admission path. Its methods that return a promise or undefined never reject. */
@@ -117,7 +122,7 @@ export class AdmittedCall {
    * Who its memory is charged to. Tokens without any permission cost nothing to get, so they share
    * the memory of unauthenticated clients.
    */
-  readonly owner: MemoryClient = null;
+  readonly owner: Identity | null = null;
   /** Why it must not be served; null if it may. */
   readonly rejection: unknown = null;
   /** How long its request has waited for its turn. That is a part of its deadline. */
@@ -138,8 +143,9 @@ export class AdmittedCall {
   /** Counted against the byte rate before they were sent. */
   #prepaidBytes = 0;
   #requests = 0;
+  /** Set while it can be evicted. */
+  #address: string | null = null;
   readonly #waits: Waits = { ends: null };
-  #hasStarted = false;
   #isFinished = false;
   #isClosed = false;
 
@@ -203,10 +209,11 @@ export class AdmittedCall {
     this.#shared.gate.check(this.caller(0), this.#permissions);
   }
 
-  /** Reserves memory for the open call itself, until `close`. Returns false if there's none. */
+  /** Reserves memory for the call itself, until it's finished and closed. False: there's none. */
   holdStream(bytes: number): boolean {
     if (!this.#tryReserve(this.#shared.memory.streams, bytes, 0)) return false;
     this.#streamBytes += bytes;
+    this.#track();
     return true;
   }
 
@@ -220,6 +227,7 @@ export class AdmittedCall {
     const { uploads } = this.#shared.memory;
     if (this.#isFinished || !this.#tryReserve(uploads, bytes, this.#requestBytes)) return false;
     this.#requestBytes += bytes;
+    this.#track();
     return true;
   }
 
@@ -228,15 +236,18 @@ export class AdmittedCall {
     if (bytes >= this.#requestBytes) return;
     this.#shared.memory.uploads.release(this.owner, this.#requestBytes - bytes);
     this.#requestBytes = bytes;
-    this.#forgetIfEmpty();
+    this.#track();
   }
 
   /** Reserves memory for a response, until `releaseResponse`. @throws ApiError OVERLOADED */
   holdResponse(bytes: number): void {
     const { responses } = this.#shared.memory;
+    // The last release has happened, but a handler's background work may still be running.
+    if (this.#isFinished && this.#rules.streams === "both") return;
     if (!this.#tryReserve(responses, bytes, this.#responseBytes))
       throw responses.exhausted(this.owner);
     this.#responseBytes += bytes;
+    this.#track();
   }
 
   /** @param bytes default: all */
@@ -245,34 +256,35 @@ export class AdmittedCall {
     const heldBytes = Math.min(bytes, this.#responseBytes);
     this.#shared.memory.responses.release(this.owner, heldBytes);
     this.#responseBytes -= heldBytes;
-    this.#forgetIfEmpty();
+    this.#track();
   }
 
   /**
-   * Admits a request that has arrived completely. Further requests on a stream wait for their
-   * client's rate, because a rejection would end the others.
+   * Admits a request that has arrived completely. If the call was opened before its client reached
+   * a rate, it waits: a rejection would end the other requests of a stream.
    */
   nextRequest(bytes: number): Promise<void> | undefined {
-    const { clients, unfinished, complete } = this.#shared;
-    if (this.owner === null && unfinished.delete(this)) complete.add(this);
-    this.count(bytes);
     this.#requests += 1;
     if (!this.#isOpen || this.#rules.isLogin) return undefined;
     const usage = this.#requests > 1 ? this.#usage : null;
-    const paced = usage === null ? undefined : clients.paceRequest(usage, this.#waits);
-    return paced === undefined ? this.#turn(bytes) : paced.then(() => this.#turn(bytes));
+    const paced = usage === null ? undefined : this.#shared.clients.paceRequest(usage, this.#waits);
+    return this.#timed(paced?.then(() => this.#receive(bytes)) ?? this.#receive(bytes));
+  }
+
+  /** Admits a compressed request again, with its real size. @throws ApiError OVERLOADED */
+  nextInflated(bytes: number): Promise<void> | undefined {
+    this.holdRequest(bytes);
+    this.#shared.queue.endRequest(this.#lane, this.#waits);
+    return this.#rules.isLogin ? undefined : this.#timed(this.#receive(bytes));
   }
 
   /** Waits until a stream may send a message of about this size. Authorize it afterwards. */
   nextResponse(bytes: number): Promise<void> | undefined {
-    const usage = this.#usage;
-    if (usage === null || !this.#isOpen) return undefined;
     this.#prepaidBytes += bytes;
-    const paced = this.#shared.clients.paceBytes(usage, bytes, this.#waits);
-    return paced === undefined ? this.#turn(bytes) : paced.then(() => this.#turn(bytes));
+    return this.#pace(bytes, "message");
   }
 
-  /** Counts bytes that were received or sent against the client's rate. */
+  /** Counts bytes that were sent against the client's rate. */
   count(bytes: number): void {
     const prepaidBytes = Math.min(bytes, this.#prepaidBytes);
     this.#prepaidBytes -= prepaidBytes;
@@ -290,6 +302,7 @@ export class AdmittedCall {
     this.#isFinished = true;
     this.#endWaits();
     this.keepRequest(0);
+    if (this.#isClosed) this.#releaseStream();
     const { clients, queue, audit } = this.#shared;
     queue.endRequest(this.#lane, this.#waits);
     if (this.#usage !== null) clients.leave(this.#usage, this.#isInFlight);
@@ -305,9 +318,7 @@ export class AdmittedCall {
   close(): void {
     this.#isClosed = true;
     this.#endWaits();
-    this.#shared.memory.streams.release(this.owner, this.#streamBytes);
-    this.#streamBytes = 0;
-    this.#forgetIfEmpty();
+    if (this.#isFinished) this.#releaseStream();
   }
 
   /**
@@ -321,10 +332,27 @@ export class AdmittedCall {
     return login;
   }
 
-  #forgetIfEmpty(): void {
-    if (this.owner !== null || this.#streamBytes + this.#requestBytes + this.#responseBytes > 0)
-      return;
-    if (!this.#shared.unfinished.delete(this)) this.#shared.complete.delete(this);
+  #releaseStream(): void {
+    this.#shared.memory.streams.release(this.owner, this.#streamBytes);
+    this.#streamBytes = 0;
+    this.#track();
+  }
+
+  /** Keeps a call without an owner among those that can be evicted, while it holds memory. */
+  #track(): void {
+    if (this.owner !== null) return;
+    const { evictable, large } = this.#shared;
+    const messageBytes = this.#requestBytes + this.#responseBytes;
+    if (messageBytes > LOGIN_BYTES_MAX) large.add(this);
+    else large.delete(this);
+    const holdsMemory = messageBytes + this.#streamBytes > 0;
+    if (holdsMemory && this.#address === null) {
+      this.#address = this.#source.peer.remoteAddress ?? "";
+      evictable.add(this.#address, this);
+    } else if (!holdsMemory && this.#address !== null) {
+      evictable.delete(this.#address, this);
+      this.#address = null;
+    }
   }
 
   get #lane(): Lane {
@@ -361,20 +389,35 @@ export class AdmittedCall {
     else if (!gate.hasVerb(identity, "write")) gate.authorizeVerb(caller, "read");
   }
 
-  #turn(bytes: number): Promise<void> | undefined {
+  #receive(bytes: number): Promise<void> | undefined {
+    return this.#pace(bytes, this.#rules.streams === "both" ? "message" : "request");
+  }
+
+  /** Waits for the client's byte rate, and then for its turn. */
+  #pace(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
+    if (!this.#isOpen) return undefined;
+    const usage = this.#usage;
+    const paced = usage && this.#shared.clients.paceBytes(usage, bytes, this.#waits);
+    return paced?.then(() => this.#turn(bytes, kind)) ?? this.#turn(bytes, kind);
+  }
+
+  #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
     const [{ queue }, lane] = [this.#shared, this.#lane];
     // Monitoring and the operator are always there, and don't need a low latency.
     if (this.owner === null || this.#rules.access === "admin")
       return queue.nextMessage(lane, this.#waits, bytes);
     queue.noteActive(lane);
-    if (!this.#isInFlight || this.#hasStarted) return queue.nextMessage(lane, this.#waits, bytes);
-    this.#hasStarted = true;
-    const turn = queue.startRequest(lane, this.#waits, bytes);
-    if (turn === undefined) return undefined;
-    const queuedAtMs = performance.now();
+    return kind === "request"
+      ? queue.startRequest(lane, this.#waits, bytes)
+      : queue.nextMessage(lane, this.#waits, bytes);
+  }
+
+  #timed(turn: Promise<void> | undefined): Promise<void> | undefined {
+    if (turn === undefined || this.#rules.isOpenEnded) return turn;
+    const startedMs = performance.now();
     return turn.then(() => {
-      this.waitedMs = performance.now() - queuedAtMs;
+      this.waitedMs += performance.now() - startedMs;
     });
   }
 
@@ -383,18 +426,21 @@ export class AdmittedCall {
   }
 
   /**
-   * Calls without an owner can't be told apart, so a new one displaces the oldest. A login is brief
-   * and arrives in one piece, so calls that haven't sent their request go first.
+   * Calls without an owner have no shares, so a new one evicts another: one that is larger than any
+   * login, or else the oldest of the address that has the most.
    */
   #tryReserve(kind: MemoryKind, bytes: number, heldBytes: number): boolean {
-    if (this.owner !== null) return kind.tryReserve(this.owner, bytes, heldBytes);
-    const { unfinished, complete } = this.#shared;
-    while (!kind.tryReserve(null, bytes, heldBytes)) {
-      const oldest = this.#findHolder(unfinished, kind) ?? this.#findHolder(complete, kind);
-      if (oldest === null) return false;
-      oldest.#evict();
+    const { evictable, large } = this.#shared;
+    while (!kind.tryReserve(this.owner, bytes, heldBytes)) {
+      if (this.owner !== null) return false;
+      let victim = kind === this.#shared.memory.streams ? null : this.#findHolder(large, kind);
+      for (const calls of victim === null ? evictable.largerThan(0) : []) {
+        victim = this.#findHolder(calls, kind);
+        if (victim !== null) break;
+      }
+      if (victim === null) return false;
+      victim.#evict();
     }
-    (this.#requests > 0 ? complete : unfinished).add(this);
     return true;
   }
 
@@ -414,5 +460,6 @@ export class AdmittedCall {
     this.#source.evict();
     this.keepRequest(0);
     this.releaseResponse();
+    this.#releaseStream();
   }
 }

@@ -61,7 +61,11 @@ export interface Caller {
   /** The client's connection, for the audit log. */
   readonly peer?: Peer | undefined;
   /** The client's call, which checks the granted permissions again while it sends a response. */
-  readonly call?: { readonly isClosed: boolean; granted(permissions: readonly Permission[]): void };
+  readonly call?: {
+    readonly owner: Identity | null;
+    readonly isClosed: boolean;
+    granted(permissions: readonly Permission[]): void;
+  };
   /** Set for a write that must take effect only once, even if it's retried. */
   readonly idempotency?: IdempotentRequest;
 }

@@ -17,6 +17,7 @@ export {
   type Access,
   type AdmittedCall,
   type CallSource,
+  LOGIN_BYTES_MAX,
   type MethodRules,
   NO_METHOD,
 } from "./admission.ts";

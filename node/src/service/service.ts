@@ -147,11 +147,11 @@ export class Service {
     );
     const queueBytes = Math.min(config.raft.uncommittedBytesMax, config.replica.proposalBytesMax);
     const writer = new IdempotentWriter({ sealer, tasks, quotas: this.quotas, queueBytes });
-    this.leases = new Leases(gate, { writer, limits, clients, memory, shards });
-    const { quotas, leases } = this;
-    const counts = createCountCache();
     const nextSlice = (client: Identity | null): Promise<void> =>
       queue.nextSlice(client === null ? queue.anonymous : clients.laneOf(client));
+    this.leases = new Leases(gate, { writer, limits, clients, memory, shards, nextSlice });
+    const { quotas, leases } = this;
+    const counts = createCountCache();
     const shared = { sealer, writer, tasks, limits, memory, counts, nextSlice, leases };
     this.keys = new Keys(gate, shared);
     this.transactions = new Transactions(gate, { ...shared, quotas });

@@ -1,5 +1,6 @@
-/** TLS code that the client ports and the peer port share. */
+/** Socket and TLS code that the client ports and the peer port share. */
 
+export { abortHttp1 } from "./abort-http1.ts";
 export {
   type CertificateSource,
   certificateOf,

@@ -25,7 +25,7 @@ import {
   StatusRequest,
   StatusResponse,
 } from "@kvcluster/protocol/etcd";
-import { ApiError, type Identity } from "../../service/index.ts";
+import { ApiError, type Identity, LOGIN_BYTES_MAX } from "../../service/index.ts";
 import {
   type Call,
   callerOf,
@@ -105,7 +105,7 @@ async function hashKeys({ revision }: HashKVRequest, call: Call): Promise<HashKV
 }
 
 function loginFailed(cause?: ApiError): ApiError {
-  return new ApiError("LOGIN_FAILED", "The name or the token is wrong.", { cause });
+  return new ApiError("LOGIN_FAILED", "The name or the password is wrong.", { cause });
 }
 
 /** A JWT starts with `{"` in base64. */
@@ -126,6 +126,7 @@ async function authenticate(
   const { name, password } = request;
   const token = password.slice(password.lastIndexOf(":") + 1);
   if (!JWT_FORM.test(token)) {
+    if (name.length + password.length > LOGIN_BYTES_MAX) throw loginFailed();
     const login = await call.admitted.logIn(request);
     return { header: toHeader(gate.positionFor(login)), token: login.token };
   }

@@ -15,6 +15,7 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { putOf } from "../../../testing/api/grpc/requests.ts";
+import { until } from "../../../testing/api/http/api.ts";
 import { inBatches } from "./leases.ts";
 
 test("batches keep the order and their limit, and end with the source's error", async () => {
@@ -120,4 +121,16 @@ test("the list of leases ends, also when a page ends with the highest ID", async
     LeaseLeasesResponse,
   ]);
   assert.equal((await etcd.ask(list, {})).leases.length, 1000);
+});
+
+test("renewals whose responses aren't read count against the memory budget", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const codecs = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+  const client = etcd.connect();
+  const renewals = client.call("etcdserverpb.Lease/LeaseKeepAlive", codecs);
+  for (let count = 0; count < 10_000; count += 1) renewals.send({ ID: 1n });
+  const { responses } = etcd.service.memory;
+  await until(() => responses.bytes > 100_000);
+  client.disconnect();
+  await until(() => responses.bytes === 0);
 });

@@ -28,10 +28,12 @@ import { fromInt64, toHeader, toInt64 } from "./keys.ts";
 /**
  * Yields what has arrived since the last batch: at least one item and at most `itemsMax`, in order.
  * It reads at most one batch ahead. An error of the source is thrown after the items before it.
+ * @param onItem is called for each item as it arrives. What it throws ends the source.
  */
 export async function* inBatches<T>(
   source: AsyncIterable<T>,
   itemsMax: number,
+  onItem: () => void = () => undefined,
 ): AsyncGenerator<readonly T[], void, void> {
   let batch: T[] = [];
   let isOpen = true;
@@ -42,6 +44,7 @@ export async function* inBatches<T>(
   };
   const read = async (): Promise<void> => {
     for await (const item of source) {
+      onItem();
       if (batch.push(item) === 1) notify();
       while (isOpen && batch.length >= itemsMax) await changed.promise;
       if (!isOpen) return;
@@ -78,6 +81,8 @@ const SECONDS_MAX = 9_000_000_000n;
 const LEASES_PER_PAGE = 1000;
 /** Takes some 10 ms of the event loop. */
 const RENEWALS_PER_BATCH_MAX = 2048;
+/** The memory of a renewal until its response is sent. */
+const RENEWAL_BYTES = 256;
 
 function positionOf(call: Call): Position {
   return call.service.gate.positionFor(callerOf(call));
@@ -121,7 +126,8 @@ async function keepAlive(
 ): Promise<void> {
   let firstId: bigint | undefined;
   let hasSeveral = false;
-  for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX)) {
+  const hold = (): void => call.admitted.holdResponse(RENEWAL_BYTES);
+  for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX, hold)) {
     const caller = callerOf(call);
     const ids = batch.map(({ ID }) => fromInt64(ID));
     firstId ??= ids[0];
@@ -139,6 +145,7 @@ async function keepAlive(
       if (typeof result === "number") await send({ header, ID, TTL: toSeconds(result) });
       else if (!hasSeveral) throw result;
     }
+    call.admitted.releaseResponse(batch.length * RENEWAL_BYTES);
   }
 }
 

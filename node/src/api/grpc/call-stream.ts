@@ -88,12 +88,6 @@ export abstract class CallStream implements StreamListener, Messages, Client {
     return this.#draining.promise;
   }
 
-  /** Counts bytes of the current request against the budget. @throws ApiError OVERLOADED */
-  protected hold(bytes: number): void {
-    if (this.#isReleased) throw hasLeft();
-    this.admitted.holdRequest(bytes);
-  }
-
   /** Drops the requests that weren't read. Whatever the client still sends is dropped. */
   release(): void {
     this.#isReleased = true;
@@ -122,7 +116,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   received(piece: Buffer): void {
     if (this.#isReleased || this.#failure !== null) return;
     try {
-      this.hold(piece.length);
+      this.admitted.holdRequest(piece.length);
       this.#reader.append(piece);
     } catch (error) {
       this.#failure = error;
@@ -215,11 +209,11 @@ export class GrpcCall extends CallStream {
   async #decompress(reading: Promise<Uint8Array | null>): Promise<Uint8Array | null> {
     const message = await reading;
     if (message === null || !this.#reader.isCompressed) return message;
-    return await this.#tasks.run(() => {
+    return await this.#tasks.run(async () => {
       if (this.destroyed) throw hasLeft();
       const plain = this.#reader.decompress(message);
-      this.hold(plain.length);
-      this.admitted.count(Math.max(0, plain.length - message.length));
+      await this.admitted.nextInflated(plain.length);
+      if (this.destroyed) throw hasLeft();
       return plain;
     });
   }

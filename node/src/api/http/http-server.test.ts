@@ -374,3 +374,15 @@ test("a backup that its client leaves is closed; more than the limit are OVERLOA
   const again = await api.send({ url: "/v1/maintenance/snapshot" });
   assert.equal(again.statusCode, 200);
 });
+
+test("thousands of pipelined requests end their connection before they're parsed", async () => {
+  await using on = await listen();
+  await using wire = await on.open();
+  let requests = 0;
+  on.api.server.app.server.on("request", () => {
+    requests += 1;
+  });
+  wire.socket.write(`GET /v1/access HTTP/1.1\r\n${HOST}\r\n\r\n`.repeat(2000));
+  await until(() => wire.closed);
+  assert.ok(requests < 100, `${requests} requests`);
+});

@@ -11,6 +11,8 @@ import { PasswordChecker } from "./passwords.ts";
 
 /** More passwords than the policies file can have. */
 const PACES_MAX = 4096;
+/** A delayed login stays in memory even if its client leaves. Further ones aren't delayed. */
+const DELAYED_MAX = 1024;
 
 /** @param address the client's IP address */
 export type LogIn = (
@@ -24,12 +26,17 @@ export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => numb
   // Each password has its own pace and all failures share one, so a flood delays only its sender.
   const paces = new LRUCache<string, Pace>({ max: PACES_MAX, memoMethod: () => new Pace() });
   const failurePace = new Pace();
+  let delayed = 0;
   return async (request, address) => {
     const credentials = verifier.rules.policies.users.get(request.name) ?? [];
     const checked = await passwords.check(request, credentials, address);
     const pace = typeof checked === "string" ? failurePace : paces.memo(checked.id);
     const delayMs = pace.nextDelayMs(performance.now());
-    if (delayMs > 0) await sleep(delayMs);
+    if (delayMs > 0 && delayed < DELAYED_MAX) {
+      delayed += 1;
+      await sleep(delayMs);
+      delayed -= 1;
+    }
     // An unknown name may be a password in the wrong field, so it isn't logged.
     const subject = credentials.length === 0 ? null : request.name;
     if (checked === "limited") return reject("loginLimited", `from ${address}`, subject);

@@ -20,6 +20,8 @@ import type { Credential } from "./credentials.ts";
 export const QUEUED_MAX = 256;
 /** The same for one client address. */
 export const QUEUED_PER_ADDRESS_MAX = 32;
+/** Attempts that can wait for an equal one. They stay in memory even if their clients leave. */
+const JOINED_MAX = 2048;
 /** An attempt that has waited this long is rejected without a check. */
 const QUEUED_MS_MAX = 4000;
 /** A failure is charged this multiple of its duration, so failures get an eighth of a core. */
@@ -80,6 +82,8 @@ export class PasswordChecker {
   readonly #queue = new Semaphore(1);
   /** The address of each attempt in the queue. */
   readonly #queued: string[] = [];
+  /** Attempts that wait for the check of an equal one. */
+  #joined = 0;
   /** When the pauses for all failures so far would end, in monotonic ms. */
   #pausesEndMs = 0;
 
@@ -105,11 +109,15 @@ export class PasswordChecker {
     if (pending === undefined) {
       pending = this.#check(attempt, address).finally(() => this.#pending.delete(key));
       this.#pending.set(key, pending);
-    } else if (this.#isFull(address) && !credentials.some((one) => hasTag(password, one))) {
-      // Joining another client's login would confirm a guess that the queue doesn't count.
-      return "limited";
+      return await pending;
     }
-    return await pending;
+    if (credentials.some((one) => hasTag(password, one))) return await pending;
+    // Joining another client's login would confirm a guess that the queue doesn't count.
+    if (this.#isFull(address) || this.#joined >= JOINED_MAX) return "limited";
+    this.#joined += 1;
+    return await pending.finally(() => {
+      this.#joined -= 1;
+    });
   }
 
   #isFull(address: string): boolean {

@@ -27,6 +27,12 @@ import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
 /**
+ * Keys that all comparisons of one transaction may read. Each member reads them while other writes
+ * wait. Unlike the keys of a delete, a client can have the same ones read again and again.
+ */
+export const COMPARED_KEYS_MAX = 50_000;
+
+/**
  * Applies a committed transaction. It fails with RANGE_TOO_LARGE beyond its limits, CONFLICT if
  * compared values have changed, KEY_NOT_FOUND, DUPLICATE_KEY, REVISION_COMPACTED,
  * REVISION_IN_FUTURE, the code of a `reject` operation, or as a batch of its puts does.
@@ -64,6 +70,7 @@ class Plan {
   readonly #written = new WriteSet();
   readonly #view: StateView;
   readonly #budget: RangeBudget;
+  #comparedKeys = 0;
 
   constructor(view: StateView, limits: RangeLimits) {
     this.#view = view;
@@ -88,7 +95,8 @@ class Plan {
   #holds(comparison: Comparison): boolean | CommandFailure {
     let keys = 0;
     for (const { record } of rowsIn(this.#view, comparison.range)) {
-      if (!this.#budget.read()) return "RANGE_TOO_LARGE";
+      this.#comparedKeys += 1;
+      if (this.#comparedKeys > COMPARED_KEYS_MAX || !this.#budget.read()) return "RANGE_TOO_LARGE";
       keys += 1;
       if (comparison.target === "value") {
         if (record.modRevision > comparison.revision) return "CONFLICT";

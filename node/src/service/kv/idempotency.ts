@@ -5,7 +5,10 @@
  * out which keys others use.
  */
 import { hash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
+  allComparisons,
+  allOperations,
   type Command,
   type CommandFailure,
   type CommandResult,
@@ -13,6 +16,7 @@ import {
   ID_CLIENT_BYTES,
   type IdempotencyRecord,
   isRetryableCommand,
+  readsRange,
 } from "../../kv/index.ts";
 import type { ReplicaPort } from "../../replica/index.ts";
 import { ApiError, codeOf, toApiError } from "../api-error.ts";
@@ -37,6 +41,17 @@ const ATTEMPTS_MAX = 16;
 const QUEUE_PARTS = 6;
 /** Keeps the number of one client's proposals below `replica.proposalsMax`. */
 const PROPOSAL_OVERHEAD_BYTES = 2048;
+
+/** Applying a write that scans a range holds up all others, so each client has few in the log. */
+export const RANGE_WRITES_MAX = 4;
+const WAITING_RANGE_WRITES_MAX = 20_000;
+
+function scansRange(command: Command): boolean {
+  if (command.type !== "transaction") return command.type === "deleteRange";
+  if (!readsRange(command)) return false;
+  const deletes = allOperations(command).filter((one) => one.type === "delete");
+  return [...allComparisons(command), ...deletes].some(({ range }) => range.end !== null);
+}
 
 export interface WriterPorts {
   readonly sealer: Sealer;
@@ -70,6 +85,12 @@ export class IdempotentWriter {
   readonly #tasks: TaskQueue;
   readonly #quotas: Quotas;
   readonly #windows: ClientWindows;
+  readonly #rangeWindows = new ClientWindows({
+    name: "writes to ranges",
+    windowSize: RANGE_WRITES_MAX,
+    overheadSize: 0,
+    waitingSizeMax: WAITING_RANGE_WRITES_MAX,
+  });
 
   constructor({ sealer, tasks, quotas, queueBytes }: WriterPorts) {
     this.#windows = new ClientWindows({
@@ -130,6 +151,21 @@ export class IdempotentWriter {
   }
 
   #propose(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
+    if (!scansRange(command)) return this.#enqueue(replica, caller, command);
+    return this.#rangeWindows.run({ ...caller, size: 1 }, async (deadlineMs) => {
+      const startedMs = performance.now();
+      const proposed = await this.#enqueue(replica, { ...caller, deadlineMs }, command);
+      const { result } = proposed;
+      // It has scanned the most that a write may, and its client could repeat that without end.
+      if (result.type === "failed" && result.code === "RANGE_TOO_LARGE") {
+        const tookMs = performance.now() - startedMs;
+        await sleep(Math.max(0, Math.min(tookMs, (deadlineMs - tookMs) / 2)));
+      }
+      return proposed;
+    });
+  }
+
+  #enqueue(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
     const { identity, deadlineMs } = caller;
     return this.#windows.run({ identity, size: commandBytes(command), deadlineMs }, (leftMs) =>
       this.#proposeNow(replica, { ...caller, deadlineMs: leftMs }, command),

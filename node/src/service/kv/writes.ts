@@ -154,7 +154,8 @@ export function rejectionOf(
       return new ApiError(code, `the condition did not hold: ${now}`, { revision: current });
     }
     case "RANGE_TOO_LARGE": {
-      const limit = "limits.rangeDeleteKeysMax, or a sixteenth of the node's memory";
+      const limit =
+        "limits.rangeDeleteKeysMax, a sixteenth of the node's memory, or 50,000 comparisons";
       return new ApiError(
         code,
         `the keys to delete or compare exceed ${limit}; nothing was changed`,

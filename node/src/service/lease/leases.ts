@@ -9,6 +9,7 @@ import type { LeaseQuery, LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
+import type { ReadPorts } from "../kv/read-view.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import { ClientWindows } from "../limits/client-windows.ts";
 import { type Clients, clientKey } from "../limits/clients.ts";
@@ -57,6 +58,7 @@ export interface LeasesPorts {
   readonly limits: LimitsConfig;
   readonly clients: Clients;
   readonly memory: MemoryBudget;
+  readonly nextSlice: ReadPorts["nextSlice"];
   readonly shards?: ShardAccess | undefined;
 }
 
@@ -68,6 +70,7 @@ export class Leases {
   readonly #clients: Clients;
   readonly #memory: MemoryBudget;
   readonly #shards: ShardAccess | undefined;
+  readonly #nextSlice: ReadPorts["nextSlice"];
   readonly #queries = new ClientWindows({
     name: "renewals",
     windowSize: QUERIES_PER_CLIENT_MAX,
@@ -76,7 +79,8 @@ export class Leases {
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
 
-  constructor(gate: Gate, { writer, limits, clients, memory, shards }: LeasesPorts) {
+  constructor(gate: Gate, { writer, limits, clients, memory, nextSlice, shards }: LeasesPorts) {
+    this.#nextSlice = nextSlice;
     this.#shards = shards;
     this.#memory = memory;
     this.#gate = gate;
@@ -187,8 +191,9 @@ export class Leases {
    * @throws ApiError FORBIDDEN, DEADLINE_EXCEEDED, or ReplicaError
    */
   renewAll(caller: Caller, ids: readonly bigint[]): Promise<Renewals> {
-    return this.#queries.run({ ...caller, size: ids.length }, (deadlineMs) =>
-      this.#renewAll({ ...caller, deadlineMs }, ids),
+    return this.#queries.run(
+      { ...caller, identity: ownerOf(caller), size: ids.length },
+      (deadlineMs) => this.#renewAll({ ...caller, deadlineMs }, ids),
     );
   }
 
@@ -287,8 +292,9 @@ export class Leases {
       return await replica.listLeases(from, max);
     }
     const visible: LeaseRow[] = [];
-    for (let next = from; performance.now() < endsAtMs; ) {
-      const last = await this.#memory.pages.run(caller.identity, caller.deadlineMs, async () => {
+    for (let next = from; performance.now() < endsAtMs && !caller.call?.isClosed; ) {
+      const last = await this.#memory.pages.run(ownerOf(caller), caller.deadlineMs, async () => {
+        await this.#nextSlice(ownerOf(caller));
         const page = await replica.listLeases(next, max);
         const keys = await Promise.all(page.map(({ id }) => locateKeys(replica, id, readable)));
         visible.push(...page.filter((_, at) => keys[at] !== "outside"));
@@ -355,10 +361,16 @@ export class Leases {
   }
 
   async #query(replica: ReplicaPort, query: LeaseQuery, caller: Caller): Promise<number> {
-    const remainingMs = await this.#queries.run({ ...caller, size: 1 }, (deadlineMs) =>
-      replica.timeToLive(query, deadlineMs),
+    const remainingMs = await this.#queries.run(
+      { ...caller, identity: ownerOf(caller), size: 1 },
+      (deadlineMs) => replica.timeToLive(query, deadlineMs),
     );
     if (remainingMs === 0) throw rejectionOf("LEASE_NOT_FOUND", 0);
     return remainingMs;
   }
+}
+
+/** Clients without permissions may ask about leases, but all of them together have one share. */
+function ownerOf({ identity, call }: Caller): Caller["identity"] {
+  return call === undefined ? identity : call.owner;
 }

@@ -165,7 +165,7 @@ export class Clients {
     return client.requestRate.take(1, waits);
   }
 
-  /** Counts a response on a stream. Returns a promise to wait for if it's too early. */
+  /** Counts a message in either direction. Returns a promise to wait for if it's too early. */
   paceBytes(client: ClientUsage, bytes: number, waits: Waits): Promise<void> | undefined {
     if (bytes <= SMALL_MESSAGE_BYTES) {
       this.count(client, bytes);

@@ -9,6 +9,7 @@
 import type { Server, Socket } from "node:net";
 import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
+import { Groups } from "./groups.ts";
 
 /** Anonymous connections that always fit: a part of the limit, and no fewer than a minimum. */
 const ANONYMOUS_DIVISOR = 16;
@@ -29,56 +30,13 @@ interface Connection {
   isClosed: boolean;
 }
 
-/** Connections by owner or by address, oldest first. It finds the largest group at once. */
-class Groups {
-  size = 0;
-  readonly #groups = new Map<string, Set<Connection>>();
-  /** The groups of each size, in the order in which they reached it. */
-  readonly #bySize: Set<Set<Connection>>[] = [];
-
-  get largest(): ReadonlySet<Connection> | undefined {
-    return this.#bySize.at(-1)?.values().next().value;
-  }
-
-  of(key: string): ReadonlySet<Connection> {
-    return this.#groups.get(key) ?? new Set();
-  }
-
-  /** The groups with more than `size` connections, largest first. */
-  *largerThan(size: number): Generator<ReadonlySet<Connection>> {
-    for (let at = this.#bySize.length - 1; at >= size; at -= 1) yield* this.#bySize[at] ?? [];
-  }
-
-  add(key: string, connection: Connection): void {
-    const group = this.#groups.get(key) ?? new Set();
-    this.#groups.set(key, group);
-    this.#resize(group, () => group.add(connection));
-  }
-
-  delete(key: string, connection: Connection): void {
-    const group = this.#groups.get(key) ?? new Set();
-    this.#resize(group, () => group.delete(connection));
-    if (group.size === 0) this.#groups.delete(key);
-  }
-
-  #resize(group: Set<Connection>, change: () => void): void {
-    const bySize = this.#bySize;
-    const before = group.size;
-    change();
-    this.size += group.size - before;
-    if (before > 0) bySize[before - 1]?.delete(group);
-    if (group.size > 0) bySize[group.size - 1] = (bySize[group.size - 1] ?? new Set()).add(group);
-    while (bySize.at(-1)?.size === 0) bySize.pop();
-  }
-}
-
 /** The connections of one listener. */
 class Port {
   readonly #max: number;
   readonly #anonymousMin: number;
   readonly #findBusy: FindBusy;
-  readonly #anonymous = new Groups();
-  readonly #owned = new Groups();
+  readonly #anonymous = new Groups<Connection>();
+  readonly #owned = new Groups<Connection>();
 
   constructor(max: number, findBusy: FindBusy) {
     this.#max = max;

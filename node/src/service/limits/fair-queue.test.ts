@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { ACTIVE_MS, FairQueue, PAUSE, WINDOW_MIN, WINDOW_MS } from "./fair-queue.ts";
+import {
+  ACTIVE_MS,
+  FairQueue,
+  LARGE_REQUEST_BYTES,
+  PAUSE,
+  WINDOW_MIN,
+  WINDOW_MS,
+} from "./fair-queue.ts";
 import type { Waits } from "./rate.ts";
 
 /** A queue on a simulated clock. Its event loop is always busy, unless `isIdle` is set. */
@@ -41,7 +48,7 @@ test("a client that is alone never waits", (t) => {
   assert.equal(flood.started.length, 10_000);
 });
 
-test("beside a flood, a quiet client starts at once, and the flood has a small window", async (t) => {
+test("a quiet client starts at once, and a flood beside it has a small window", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, flood] = [createClient(), createClient()];
   quiet.send(1);
@@ -133,4 +140,19 @@ test("the slices of two clients' scans alternate", async (t) => {
   await pass(1);
   await Promise.all(scans);
   assert.ok(order.lastIndexOf("few") < 45, order.join());
+});
+
+test("each large request has a turn of the event loop to itself", async (t) => {
+  const { queue } = setUp(t);
+  const lane = queue.createLane();
+  let started = 0;
+  for (let count = 0; count < 10; count += 1) {
+    void queue.startRequest(lane, { ends: null }, LARGE_REQUEST_BYTES + 1)?.then(() => {
+      started += 1;
+    });
+  }
+  for (const expected of [1, 2, 3]) {
+    await nextTurn();
+    assert.equal(started, expected);
+  }
 });

@@ -18,8 +18,14 @@ import { addWait, Rate, type Waits } from "./rate.ts";
 export const ACTIVE_MS = 250;
 /** Work is measured in units: one for a message, and one more for each this many bytes. */
 const BYTES_PER_UNIT = 8192;
+/**
+ * A larger request can have thousands of parts, and take many milliseconds to decode. So it always
+ * waits here, and has a turn of the event loop to itself.
+ */
+export const LARGE_REQUEST_BYTES = 16_384;
 /** A time slice of a scan takes about as long as this many small messages. */
 const SLICE_UNITS = 8;
+const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** A client is quiet below this many units a second. */
 export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
 /** The smallest window, and the units of one turn of the event loop. */
@@ -106,12 +112,13 @@ export class FairQueue {
 
   /** Waits until a request may start. It's in its client's window until `endRequest`. */
   startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
-    if (this.#isFree(lane)) return undefined;
+    const isLarge = bytes > LARGE_REQUEST_BYTES;
+    if (!isLarge && this.#isFree(lane)) return undefined;
     const nowMs = this.#ports.nowMs();
     const units = unitsOf(bytes);
     const running = windowOf(lane, nowMs);
-    if (!this.#isQuiet(lane, units) || running.size >= this.#windowAt(nowMs))
-      return this.#wait(lane, "requests", { call, units });
+    if (!this.#isQuiet(lane, units) || isLarge || running.size >= this.#windowAt(nowMs))
+      return this.#wait(lane, "requests", { call, units: isLarge ? WHOLE_TURN : units });
     if (running.size === 0) this.#urgent.set(lane, nowMs);
     running.set(call, nowMs);
     this.#quietAtMs = nowMs;
@@ -134,13 +141,11 @@ export class FairQueue {
   /** Waits until a scan may continue, and at least for the next turn of the event loop. */
   nextSlice(lane: Lane): Promise<void> {
     if (this.#isFree(lane) || this.#isQuiet(lane, SLICE_UNITS)) return nextTurn();
-    return this.#wait(lane, "slices", { call: { ends: null }, units: SLICE_UNITS });
+    return this.#wait(lane, "slices", { call: { ends: null }, units: WHOLE_TURN });
   }
 
   #isFree(lane: Lane): boolean {
-    return (
-      this.#isAlone(lane, this.#ports.nowMs()) && !(this.isContended && this.#waiting.has(lane))
-    );
+    return !this.isContended && this.#isAlone(lane, this.#ports.nowMs());
   }
 
   #isAlone(lane: Lane, nowMs: number): boolean {
@@ -220,7 +225,9 @@ export class FairQueue {
       this.#waiting.delete(lane);
       const waiters = this.#takeNext(lane, queues, nowMs);
       hasServed ||= waiters.length > 0;
-      if (!this.#isAlone(lane, nowMs)) for (const waiter of waiters) units += waiter.units;
+      const isAlone = this.#isAlone(lane, nowMs);
+      for (const waiter of waiters)
+        if (!isAlone || waiter.units === WHOLE_TURN) units += waiter.units;
       if (Object.values(queues).every(({ size }) => size === 0)) continue;
       if (waiters.length > 0) this.#waiting.set(lane, queues);
       else full.push([lane, queues]);

@@ -197,6 +197,10 @@ export class MemoryKind {
     if (!this.tryReserve(client, bytes, heldBytes)) throw this.exhausted(client);
   }
 
+  heldBy(client: MemoryClient): number {
+    return this.#poolOf(client).accountOf(client).bytes;
+  }
+
   /** The error for a reservation that has failed. */
   exhausted(client: MemoryClient): ApiError {
     const pool = this.#poolOf(client);

@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { makeApi, until } from "../../../testing/api/http/api.ts";
+import { COMPARED_KEYS_MAX } from "../../kv/apply/transaction.ts";
 import { ReplicaError } from "../../replica/index.ts";
 import { codeOf } from "../api-error.ts";
 import type { Caller } from "../gate.ts";
+import { RANGE_WRITES_MAX } from "../kv/idempotency.ts";
 import { QUERIES_PER_CLIENT_MAX } from "../lease/leases.ts";
 import { REMOVALS_MAX } from "../lease/locks.ts";
 
@@ -107,4 +109,43 @@ test("one client's failed lock calls don't keep another's key from being removed
   assert.equal(removers.at(-1), quiet.identity);
   removals.reject(new ReplicaError("SHUTTING_DOWN", "the test has ended"));
   await Promise.all(calls);
+});
+
+/** Compares all keys under `r/` this many times, and then puts a key. */
+function comparingRange(times: number) {
+  const range = { start: Buffer.from("r/"), end: Buffer.from("r0") };
+  const comparison = { range, target: "version", operator: "<", operand: 9 } as const;
+  const [key, value] = [Buffer.from("k"), Buffer.from("v")];
+  const success = [{ type: "put", key, value, returnsPrevious: false }] as const;
+  return { comparisons: Array(times).fill(comparison), success, failure: [] };
+}
+
+test("one client has only a few writes that scan a range in the log", async (t) => {
+  await using store = await open();
+  const { service, memory, greedy, quiet } = store;
+  const gate = Promise.withResolvers<void>();
+  memory.gate = gate.promise;
+  const proposals = t.mock.method(memory, "propose").mock;
+  const writes = [...Array<Caller>(20).fill(greedy), quiet].map((caller) =>
+    service.transactions.run(caller, comparingRange(1), async () => undefined),
+  );
+  await until(() => proposals.callCount() > RANGE_WRITES_MAX);
+  await nextTurn();
+  assert.equal(proposals.callCount(), RANGE_WRITES_MAX + 1);
+  gate.resolve();
+  await Promise.all(writes);
+});
+
+test("a transaction can't have the same keys compared without end", async () => {
+  await using store = await open("--limits.batchOperationsMax=1000");
+  const { service, greedy } = store;
+  const operations = Array.from({ length: COMPARED_KEYS_MAX / 100 }, (_, at) => {
+    const [key, value] = [Buffer.from(`r/${at}`), Buffer.from("v")];
+    return { type: "put", key, value, condition: { type: "none" } } as const;
+  });
+  await service.keys.write(greedy, { type: "batch", operations });
+  const run = (times: number) =>
+    service.transactions.run(greedy, comparingRange(times), async ({ succeeded }) => succeeded);
+  assert.equal(await run(100), true);
+  await assert.rejects(run(101), { code: "RANGE_TOO_LARGE" });
 });

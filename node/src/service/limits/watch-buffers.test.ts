@@ -52,3 +52,14 @@ test("a connection that closes stops waiting and reserves nothing", async () => 
   await waiting;
   assert.equal(buffers.bytes, 20 * MIB);
 });
+
+test("a client that holds too much can't close the connection of one that holds less", () => {
+  let nowMs = 0;
+  const buffers = makeBuffers(() => nowMs);
+  const [slow, ...greedy] = Array.from({ length: 40 }, makeConnection);
+  assert.ok(slow && buffers.tryReserve(slow, { issuer: "", subject: "slow" }, MIB));
+  const waiting = greedy.filter((connection) => !buffers.tryReserve(connection, client, MIB));
+  nowMs = 5_000;
+  for (const connection of waiting) buffers.tryReserve(connection, client, MIB);
+  assert.deepEqual([slow.destroyed, greedy[0]?.destroyed], [false, true]);
+});

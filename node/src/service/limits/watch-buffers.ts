@@ -1,7 +1,7 @@
 /**
  * The large watch events that clients haven't read yet. They count against the memory budget. When
  * a watch needs memory and none is free, the connections that have held theirs the longest are
- * closed. Their clients can reconnect and resume after their last event.
+ * closed, unless their clients hold less than that watch's client. Their clients can reconnect and resume after their last event.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
@@ -46,13 +46,23 @@ export class WatchBuffers {
     this.release(connection);
     const nowMs = this.#monotonicMs();
     while (!this.#budget.watches.tryReserve(client, bytes)) {
-      const [oldest] = this.#reservations;
-      if (oldest === undefined || nowMs - oldest[1].sinceMs < READ_GRACE_MS) return false;
-      this.release(oldest[0]);
-      oldest[0].destroy();
+      const stalled = this.#findStalled(client, nowMs);
+      if (stalled === null) return false;
+      this.release(stalled);
+      stalled.destroy();
     }
     this.#reservations.set(connection, { client, bytes, sinceMs: nowMs });
     return true;
+  }
+
+  #findStalled(client: MemoryClient, nowMs: number): Connection | null {
+    const { watches } = this.#budget;
+    const ownBytes = watches.heldBy(client);
+    for (const [connection, reservation] of this.#reservations) {
+      if (nowMs - reservation.sinceMs < READ_GRACE_MS) break;
+      if (watches.heldBy(reservation.client) >= ownBytes) return connection;
+    }
+    return null;
   }
 
   /** Waits until `tryReserve` succeeds or the connection is closed. */

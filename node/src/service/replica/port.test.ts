@@ -18,7 +18,9 @@ function makeRemote(t: TestContext): ReadonlySet<string> {
     const local = prototype[name] as Method;
     t.mock.method(prototype, name, async function (this: unknown, ...args: unknown[]) {
       called.add(name);
-      const sent = await setImmediate(structuredClone(args));
+      // As between shards, a scan's `defer` stays in its process.
+      const copyable = name === "scan" ? [{ ...Object(args[0]), defer: undefined }] : args;
+      const sent = await setImmediate(structuredClone(copyable));
       return await setImmediate(structuredClone(await local.apply(this, sent)));
     });
   }

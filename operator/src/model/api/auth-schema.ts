@@ -119,7 +119,7 @@ const grant = Type.Object(
     verbs: list(oneOf("An allowed operation.", { values: ["read", "write", "admin"] }), {
       description:
         "`read`: get, list. `write`: put, delete, batch, range delete. `admin`: the cluster, " +
-        "for any prefix; it includes neither of the others.",
+        "only with the empty prefix; it includes neither of the others.",
       min: 1,
       max: 3,
       unique: "value",
@@ -187,7 +187,7 @@ const quota = Type.Object(
 const clientLimits = Type.Object(
   {
     requestsPerSecond: limit("Requests per second. The burst size is the same."),
-    bytesPerSecond: limit("Bytes of requests and responses per second, except watches."),
+    bytesPerSecond: limit("Bytes of requests, responses and watch events per second."),
     requestsInFlight: limit("Concurrent requests."),
     watches: limit("Open watches."),
     leases: limit("Leases created through the node. Each write with a `ttl` creates one."),

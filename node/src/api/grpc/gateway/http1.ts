@@ -1,6 +1,7 @@
 /** HTTP/1.1 on the gRPC port: node:http parses it, under the time limits of HTTP/2 connections. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { abortHttp1 } from "../../../tls/index.ts";
 import {
   type ConnectionSetup,
   type RequestHeaders,
@@ -177,7 +178,7 @@ export class Http1Connection {
 
   enqueue(response: ServerResponse): void {
     if (this.#exchanges.length > PIPELINED_MAX) {
-      this.#socket.destroy();
+      abortHttp1(this.#socket);
       return;
     }
     response.once("close", () => {

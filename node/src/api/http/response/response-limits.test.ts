@@ -116,6 +116,6 @@ test("requests sent ahead on one connection are limited", async () => {
   const last = responses.at(-1);
   assert.ok(last !== undefined);
   assert.throws(() => limits.admit(socket, last), overloaded);
-  responses[1]?.emit("close");
+  for (const response of [last, responses[1]]) response?.emit("close");
   limits.admit(socket, last);
 });

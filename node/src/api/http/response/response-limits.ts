@@ -6,11 +6,14 @@
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type AdmittedCall, ApiError } from "../../../service/index.ts";
+import { abortHttp1 } from "../../../tls/index.ts";
 
 /** Responses up to this are bounded by the number of connections alone. */
 const SMALL_BYTES = 65_536;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
+/** Further ones, which are rejected. A single read can have thousands. */
+const REJECTED_AHEAD_MAX = 48;
 /** 64 KiB a second. Else a client that sends a byte now and then could keep a response waiting. */
 const SLOWEST_BYTES_PER_MS = 64;
 
@@ -45,19 +48,22 @@ export class ResponseLimits {
     this.#graceMs = graceMs;
   }
 
-  /** @throws ApiError OVERLOADED if the connection has too many pipelined requests */
+  /**
+   * Destroys the connection of a client that ignores the rejections.
+   * @throws ApiError OVERLOADED if the connection has too many pipelined requests
+   */
   admit(socket: Socket, response: ServerResponse): void {
     // A response has no socket while the connection is busy with an earlier one.
     if (response.socket !== null) return;
     const state = this.#stateOf(socket);
-    if (state.pipelined >= REQUESTS_AHEAD_MAX) {
-      const detail = `${REQUESTS_AHEAD_MAX} requests of this connection wait for their responses`;
-      throw new ApiError("OVERLOADED", detail);
-    }
     state.pipelined += 1;
     response.once("close", () => {
       state.pipelined -= 1;
     });
+    if (state.pipelined <= REQUESTS_AHEAD_MAX) return;
+    if (state.pipelined > REQUESTS_AHEAD_MAX + REJECTED_AHEAD_MAX) abortHttp1(socket);
+    const detail = `${REQUESTS_AHEAD_MAX} requests of this connection wait for their responses`;
+    throw new ApiError("OVERLOADED", detail);
   }
 
   /**

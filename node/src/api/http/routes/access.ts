@@ -9,7 +9,7 @@ import {
   verbs,
 } from "@kvcluster/protocol";
 import Type from "typebox";
-import { ApiError, type RulesFilter } from "../../../service/index.ts";
+import { ApiError, LOGIN_BYTES_MAX, type RulesFilter } from "../../../service/index.ts";
 import { validatorOf } from "../request/validation.ts";
 import { binary, jsonResponse, type QueryOf, type Route, route } from "../route.ts";
 
@@ -58,9 +58,6 @@ function readFilter(query: QueryOf<typeof rulesParameters>): RulesFilter {
 }
 
 const noKey = new Uint8Array(0);
-
-/** Unauthenticated clients must not be able to send large bodies. */
-const LOGIN_BYTES_MAX = 4096;
 
 export const accessRoutes: readonly Route[] = [
   route({

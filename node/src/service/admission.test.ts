@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { Socket } from "node:net";
+import { test } from "node:test";
+import { makeApi, type TestApi } from "../../testing/api/http/api.ts";
+import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
+import { type MethodRules, NO_METHOD } from "./admission.ts";
+
+const lock: MethodRules = { ...NO_METHOD, access: "token", isOpenEnded: true };
+const SMALLEST_BUDGET = "--limits.memoryBudgetBytes=4194304";
+
+function open(api: TestApi, authorization: string | undefined, remoteAddress = "10.0.0.1") {
+  const state = { isEvicted: false };
+  const call = api.setup.service.admission.open(authorization === undefined ? NO_METHOD : lock, {
+    ...{ name: "test", authorization, certificate: null, socket: new Socket() },
+    peer: { remoteAddress },
+    rejectCertificate: (error) => error,
+    evict: () => {
+      state.isEvicted = true;
+    },
+  });
+  assert.equal(call.rejection, null);
+  return { call, state };
+}
+
+test("a call whose client has left keeps its memory until its method returns", async () => {
+  await using api = await makeApi();
+  const { call } = open(api, api.bearer());
+  const { streams } = api.setup.service.memory;
+  call.holdStream(1000);
+  call.close();
+  assert.equal(streams.bytes, 1000);
+  void call.finish(null);
+  assert.equal(streams.bytes, 0);
+});
+
+test("calls without permissions evict those of the address that has the most", async () => {
+  await using api = await makeApi(SMALLEST_BUDGET);
+  const login = open(api, undefined, "10.0.0.2");
+  const flood = Array.from({ length: 100 }, (_, at) => open(api, api.bearer([], `pod-${at}`)));
+  for (const { call } of [login, ...flood]) assert.ok(call.holdStream(8192));
+  const evicted = [login, flood[0], flood.at(-1)].map((one) => one?.state.isEvicted);
+  assert.deepEqual(evicted, [false, true, false]);
+});
+
+test("on one address, large uploads are evicted before an older login", async () => {
+  await using api = await makeApi(SMALLEST_BUDGET);
+  const login = open(api, undefined);
+  login.call.holdRequest(100);
+  const flood = Array.from({ length: 100 }, () => open(api, undefined));
+  for (const { call } of flood) call.holdRequest(16_000);
+  assert.deepEqual([login.state.isEvicted, flood[0]?.state.isEvicted], [false, true]);
+});
+
+test("calls that were opened in advance still wait for their client's byte rate", async () => {
+  using directory = makeDirectory();
+  const limits = { bytesPerSecond: 1000 };
+  const policies = [{ name: "all", match: { iss: ISSUER }, limits, grants: [] }];
+  const path = directory.write("policies", JSON.stringify({ policies }));
+  await using api = await makeApi(`--auth.policiesFile=${path}`);
+  const calls = [1, 2, 3].map(() => open(api, api.bearer()).call);
+  const waits = calls.map((call) => call.nextRequest(10_000) !== undefined);
+  assert.deepEqual(waits, [false, true, true]);
+  for (const call of calls) call.close();
+});
