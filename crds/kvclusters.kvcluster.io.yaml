@@ -1131,7 +1131,7 @@ spec:
                                 verbs:
                                   type: array
                                   description: "`read`: get, list. `write`: put, delete, batch, range delete. `admin`: the cluster,
-                                    for any prefix; it includes neither of the others."
+                                    only with the empty prefix; it includes neither of the others."
                                   maxItems: 3
                                   minItems: 1
                                   x-kubernetes-list-type: set
@@ -1159,7 +1159,7 @@ spec:
                                 format: int32
                               bytesPerSecond:
                                 type: integer
-                                description: Bytes of requests and responses per second, except watches.
+                                description: Bytes of requests, responses and watch events per second.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32

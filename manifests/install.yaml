@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 9a3361bd007709bf692052df5df99fa9
+# chart 4d99ccbf707f087657b9aaf13c74dfe2
 ---
 apiVersion: v1
 kind: Namespace
@@ -1340,7 +1340,7 @@ spec:
                                   maxLength: 4096
                                 verbs:
                                   type: array
-                                  description: "`read`: get, list. `write`: put, delete, batch, range delete. `admin`: the cluster, for any prefix; it includes neither of the others."
+                                  description: "`read`: get, list. `write`: put, delete, batch, range delete. `admin`: the cluster, only with the empty prefix; it includes neither of the others."
                                   maxItems: 3
                                   minItems: 1
                                   x-kubernetes-list-type: set
@@ -1366,7 +1366,7 @@ spec:
                                 format: int32
                               bytesPerSecond:
                                 type: integer
-                                description: Bytes of requests and responses per second, except watches.
+                                description: Bytes of requests, responses and watch events per second.
                                 minimum: 1
                                 maximum: 1000000000
                                 format: int32

@@ -1665,7 +1665,7 @@ components:
                           maximum: 1000000000
                         bytesPerSecond:
                           type: integer
-                          description: Bytes per second of request and response bodies. Watches don't count
+                          description: Bytes per second of requests, responses and watch events
                           minimum: 1
                           maximum: 1000000000
                         requestsInFlight:
@@ -1946,7 +1946,7 @@ components:
               maximum: 1000000000
             bytesPerSecond:
               type: integer
-              description: Bytes per second of request and response bodies. Watches don't count
+              description: Bytes per second of requests, responses and watch events
               minimum: 1
               maximum: 1000000000
             requestsInFlight:
@@ -2028,7 +2028,7 @@ components:
                     maximum: 1000000000
                   bytesPerSecond:
                     type: integer
-                    description: Bytes per second of request and response bodies. Watches don't count
+                    description: Bytes per second of requests, responses and watch events
                     minimum: 1
                     maximum: 1000000000
                   requestsInFlight:

@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/monitoring/operator.yaml
-# chart 9a3361bd007709bf692052df5df99fa9
+# chart 4d99ccbf707f087657b9aaf13c74dfe2
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -167,6 +167,8 @@ test("administrators' changes are recorded, but not their reads", async () => {
   const actions = entries.map(({ action }) => action);
   assert.deepEqual(actions, [
     "compact",
+    // The compaction is rejected, because the store has no revision yet.
+    "call",
     "transferLeadership",
     "changeMembership",
     "backup",

@@ -33,7 +33,11 @@ export class GrpcError extends Error {
   readonly status: number;
 
   constructor(status: number, detail: string) {
+    // As with an ApiError, the stack is never used, and a flood would spend its time on it.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(detail);
+    Error.stackTraceLimit = stackTraceLimit;
     this.status = status;
   }
 }

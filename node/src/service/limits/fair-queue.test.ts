@@ -156,3 +156,15 @@ test("each large request has a turn of the event loop to itself", async (t) => {
     assert.equal(started, expected);
   }
 });
+
+test("a flood stays in its window while a quiet client waits for a slow response", async (t) => {
+  const { pass, createClient } = setUp(t);
+  const [quiet, flood] = [createClient(), createClient()];
+  flood.send(1);
+  flood.endAll();
+  quiet.send(1);
+  await pass(4 * ACTIVE_MS);
+  flood.send(1000);
+  await pass(1);
+  assert.equal(flood.started.length, WINDOW_MIN.besideQuiet);
+});

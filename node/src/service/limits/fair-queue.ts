@@ -16,6 +16,8 @@ import { addWait, Rate, type Waits } from "./rate.ts";
 
 /** A client counts as active for this long after its last message. */
 export const ACTIVE_MS = 250;
+/** A quiet client also does while it waits for a response, for up to this long. */
+const WAITING_MS_MAX = 2000;
 /** Work is measured in units: one for a message, and one more for each this many bytes. */
 const BYTES_PER_UNIT = 8192;
 /**
@@ -77,11 +79,12 @@ export class FairQueue {
   #pausedAtMs: number | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isDue = false;
-  /** The client that was active last, and when it, any other one and a quiet one were. */
+  /** The client that was active last, and when it and any other one were. */
   #last: Lane | null = null;
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #otherAtMs = Number.NEGATIVE_INFINITY;
-  #quietAtMs = Number.NEGATIVE_INFINITY;
+  /** The latest request of each quiet client, and until when that client counts as active. */
+  readonly #quiet = new Map<Lane, { readonly call: Waits; untilMs: number }>();
   #window: number = WINDOW_MIN.besideQuiet;
   /** Since the window was last adjusted. */
   #period = { startMs: 0, busyMs: 0, wasFull: false };
@@ -119,15 +122,20 @@ export class FairQueue {
     const running = windowOf(lane, nowMs);
     if (!this.#isQuiet(lane, units) || isLarge || running.size >= this.#windowAt(nowMs))
       return this.#wait(lane, "requests", { call, units: isLarge ? WHOLE_TURN : units });
-    if (running.size === 0) this.#urgent.set(lane, nowMs);
+    if (running.size === 0) {
+      this.#urgent.set(lane, nowMs);
+      this.#quiet.delete(lane);
+      this.#quiet.set(lane, { call, untilMs: nowMs + WAITING_MS_MAX });
+    }
     running.set(call, nowMs);
-    this.#quietAtMs = nowMs;
     return undefined;
   }
 
   /** Does nothing if the call isn't in the window. */
   endRequest(lane: Lane, call: Waits): void {
     if (this.#urgent.size > 0) this.#urgent.delete(lane);
+    const quiet = this.#quiet.get(lane);
+    if (quiet?.call === call) quiet.untilMs = this.#ports.nowMs() + ACTIVE_MS;
     if (lane.running?.delete(call)) this.#schedule();
   }
 
@@ -149,6 +157,7 @@ export class FairQueue {
   }
 
   #isAlone(lane: Lane, nowMs: number): boolean {
+    if (this.#quiet.size > 0 && this.#hasQuiet(nowMs, lane)) return false;
     return nowMs - (lane === this.#last ? this.#otherAtMs : this.#lastAtMs) >= ACTIVE_MS;
   }
 
@@ -159,8 +168,16 @@ export class FairQueue {
     return excessMs <= 0 && !this.#waiting.has(lane);
   }
 
+  #hasQuiet(nowMs: number, except: Lane | null = null): boolean {
+    for (const [lane, { untilMs }] of this.#quiet) {
+      if (nowMs >= untilMs) this.#quiet.delete(lane);
+      else if (lane !== except) return true;
+    }
+    return false;
+  }
+
   #windowMinAt(nowMs: number): number {
-    return nowMs - this.#quietAtMs < ACTIVE_MS ? WINDOW_MIN.besideQuiet : WINDOW_MIN.amongBusy;
+    return this.#hasQuiet(nowMs) ? WINDOW_MIN.besideQuiet : WINDOW_MIN.amongBusy;
   }
 
   #windowAt(nowMs: number): number {
@@ -175,6 +192,7 @@ export class FairQueue {
     };
     this.#waiting.set(lane, queues);
     this.#urgent.delete(lane);
+    this.#quiet.delete(lane);
     this.#schedule();
     return addWait(queues[queue], waiter.call, (end) => ({ ...waiter, end }));
   }

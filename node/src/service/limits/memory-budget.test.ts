@@ -185,7 +185,9 @@ test("pages have a quarter of the budget, and one page always fits", async () =>
   ] as const) {
     const budget = new MemoryBudget({ memoryBudgetBytes: BUDGET_BYTES, pageBytesMax });
     for (const kind of kinds) fill(budget, kind);
-    const built = Array.from({ length: 8 }, () => budget.pages.run(null, 60_000, async () => 0));
+    const built = Array.from({ length: 8 }, (_, at) =>
+      budget.pages.run(clientOf(`reader-${at}`), 60_000, async () => 0),
+    );
     assert.equal(usageOf(budget, "page").bytes, slots * 4 * pageBytesMax);
     await Promise.all(built);
   }

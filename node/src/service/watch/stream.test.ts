@@ -119,7 +119,7 @@ for (const [name, revisions, expected, isDestroyed] of [
   });
 }
 
-test("an expired token ends the delivery once the credentials are checked again", async (t) => {
+test("an expired token ends the delivery before the next event", async () => {
   await using api = await makeApi();
   let isExpired = false;
   const { caller, stream, sent, deliver } = makeStream(api, {
@@ -132,12 +132,9 @@ test("an expired token ends the delivery once the credentials are checked again"
   await write(api, "a");
   await until(() => sent.length === 1);
   isExpired = true;
-  await write(api, "b", "c");
-  await until(() => sent.join("") === "abc");
-  const now = performance.now.bind(performance);
-  t.mock.method(performance, "now", () => now() + 600_000);
-  await write(api, "d");
+  await write(api, "b");
   await ended;
+  assert.deepEqual(sent, ["a"]);
   stream.close();
 });
 

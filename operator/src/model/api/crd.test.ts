@@ -60,5 +60,5 @@ test("a changed schema has a new version", () => {
   const reported =
     "The schema changed. If a release has had the former one, raise SCHEMA_VERSION in " +
     "crd.ts; then put the new pair here, so that operators reject the older CRD.";
-  assert.deepEqual([SCHEMA_VERSION, digest], [1, "e7d3bf1a2c9103ac"], reported);
+  assert.deepEqual([SCHEMA_VERSION, digest], [1, "94a33ecdf94ba396"], reported);
 });

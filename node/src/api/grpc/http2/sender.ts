@@ -23,6 +23,8 @@ import { windowTooLarge } from "./settings.ts";
 export const CONTROL_BYTES_MAX: number = 64 * 1024;
 /** A response with more waiting bytes counts as full. Its handler accounts for its memory. */
 export const WAITING_BYTES_MAX: number = 16 * 1024;
+/** The same for its pieces, each of which takes some 200 bytes however short it is. */
+const WAITING_PIECES_MAX = 64;
 const noBytes = Buffer.alloc(0);
 const WRITE_BYTES = 64 * 1024;
 /** One turn of a stream is at most its headers, a DATA frame and its trailers. */
@@ -52,6 +54,11 @@ export class Response {
   /** Bytes of the body that wait. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Whether its handler should wait before it writes more. */
+  get isFull(): boolean {
+    return this.#bytes > WAITING_BYTES_MAX || this.#pieces.length > WAITING_PIECES_MAX;
   }
 
   append(piece: Uint8Array): void {

@@ -3,7 +3,7 @@ import type { MemoryClient } from "../../../service/index.ts";
 import { encodeWords, errorCodes, frameTypes } from "./frames.ts";
 import type { Handlers } from "./handlers.ts";
 import type { RequestHeaders } from "./request-headers.ts";
-import { Response, type Sender, WAITING_BYTES_MAX } from "./sender.ts";
+import { Response, type Sender } from "./sender.ts";
 
 /** Bytes that a client may send on a stream before its handler has read them. */
 export const STREAM_WINDOW_BYTES: number = 256 * 1024;
@@ -91,7 +91,7 @@ export class Stream implements ServerStream {
   }
 
   get isFull(): boolean {
-    return this.response.bytes > WAITING_BYTES_MAX;
+    return this.response.isFull;
   }
 
   /** A part of the response was sent. */
