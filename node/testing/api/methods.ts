@@ -135,7 +135,10 @@ export async function startApis(...flags: readonly string[]): Promise<TestNode> 
   const http = await api.server.listen("127.0.0.1:0");
   const address = await server.listen("127.0.0.1", 0);
   const session: ClientHttp2Session = connect(`http://${address}`, { maxSessionMemory: 1000 });
-  await once(session.on("error", () => undefined), "connect");
+  await once(
+    session.on("error", () => undefined),
+    "connect",
+  );
   session.setLocalWindowSize(2 ** 30);
   const open: TestNode["open"] = (endpoint, authorization, options = {}) => {
     const { verb, path } = { ...endpoint, path: options.path ?? endpoint.path };
