@@ -34,7 +34,7 @@ export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as con
 export const WINDOW_MIN = { besideQuiet: 8, amongBusy: 128 } as const;
 /** A request leaves the window after this long, because it may be waiting for something else. */
 export const WINDOW_MS = 20;
-/** The window is adjusted this often. It grows by `factor` while the loop is less busy than this. */
+/** The window is adjusted this often. It grows while the event loop's utilization is low. */
 const GROWTH = { intervalMs: 50, utilizationMax: 0.6, factor: 1.25 } as const;
 export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
 

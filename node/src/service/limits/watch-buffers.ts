@@ -1,7 +1,8 @@
 /**
  * The large watch events that clients haven't read yet. They count against the memory budget. When
  * a watch needs memory and none is free, the connections that have held theirs the longest are
- * closed, unless their clients hold less than that watch's client. Their clients can reconnect and resume after their last event.
+ * closed, unless their clients hold less than that watch's client. Their clients can reconnect and
+ * resume after their last event.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
