@@ -241,13 +241,17 @@ export class AdmittedCall {
 
   /** Reserves memory for a response, until `releaseResponse`. @throws ApiError OVERLOADED */
   holdResponse(bytes: number): void {
-    const { responses } = this.#shared.memory;
+    if (!this.tryHoldResponse(bytes)) throw this.#shared.memory.responses.exhausted(this.owner);
+  }
+
+  /** Like `holdResponse`, but returns false instead of throwing. */
+  tryHoldResponse(bytes: number): boolean {
     // The last release has happened, but a handler's background work may still be running.
-    if (this.#isFinished && this.#rules.streams === "both") return;
-    if (!this.#tryReserve(responses, bytes, this.#responseBytes))
-      throw responses.exhausted(this.owner);
+    if (this.#isFinished && this.#rules.streams === "both") return true;
+    if (!this.#tryReserve(this.#shared.memory.responses, bytes, this.#responseBytes)) return false;
     this.#responseBytes += bytes;
     this.#track();
+    return true;
   }
 
   /** @param bytes default: all */

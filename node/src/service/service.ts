@@ -147,8 +147,11 @@ export class Service {
     );
     const queueBytes = Math.min(config.raft.uncommittedBytesMax, config.replica.proposalBytesMax);
     const writer = new IdempotentWriter({ sealer, tasks, quotas: this.quotas, queueBytes });
-    const nextSlice = (client: Identity | null): Promise<void> =>
-      queue.nextSlice(client === null ? queue.anonymous : clients.laneOf(client));
+    const laneOf = (client: Identity | null) =>
+      client === null ? queue.anonymous : clients.laneOf(client);
+    const nextSlice = (client: Identity | null): Promise<void> => queue.nextSlice(laneOf(client));
+    for (const slots of [memory.pages, memory.counts, memory.sorts])
+      slots.onWait = (client) => queue.noteBlocked(laneOf(client));
     this.leases = new Leases(gate, { writer, limits, clients, memory, shards, nextSlice });
     const { quotas, leases } = this;
     const counts = createCountCache();

@@ -186,10 +186,9 @@ export class ReferenceState {
       case "batch":
         return this.#batch(command.operations);
       case "transaction": {
-        const decided = decideTransaction(this, command);
+        const decided = decideTransaction(this, command, (changes) => this.#checkPuts(changes));
         if (typeof decided === "string") return this.#failed(decided);
-        const result = this.#batch(decided.changes);
-        if (result.type === "failed") return result;
+        this.#change(decided.changes);
         const { succeeded, changes } = decided;
         return { type: "transaction", revision: this.revision, succeeded, changes: changes.length };
       }
@@ -396,10 +395,15 @@ export class ReferenceState {
   #batch(operations: readonly Change[]): CommandResult {
     const distinct = new Set(operations.map(({ key }) => keyText(key)));
     if (distinct.size < operations.length) return this.#failed("DUPLICATE_KEY");
-    if (!this.#areSealed(operations)) return this.#failed("SEALING_KEY_REPLACED");
-    if (!this.#hasLeases(operations)) return this.#failed("LEASE_NOT_FOUND");
+    const failure = this.#checkPuts(operations);
+    if (failure !== null) return this.#failed(failure);
     const { puts, deletes } = this.#change(operations);
     return { type: "batch", revision: this.revision, puts, deletes };
+  }
+
+  #checkPuts(operations: readonly Change[]): CommandFailure | null {
+    if (!this.#areSealed(operations)) return "SEALING_KEY_REPLACED";
+    return this.#hasLeases(operations) ? null : "LEASE_NOT_FOUND";
   }
 
   #failed(code: CommandFailure, current: Revision = toRevision(0)): CommandResult {

@@ -65,6 +65,7 @@ class Decision {
   readonly #state: State;
   readonly #left: { keysMax: number; bytesMax: number };
   readonly #deleted: KeySpan[] = [];
+  readonly #deletionCosts: number[] = [];
 
   constructor(state: State, left: { keysMax: number; bytesMax: number }) {
     this.#state = state;
@@ -75,6 +76,10 @@ class Decision {
     const succeeded = comparisons.every((one) => this.#holds(one));
     for (const operation of succeeded ? success : failure) this.#operate(operation);
     return succeeded;
+  }
+
+  chargeDeletions(): void {
+    for (const bytes of this.#deletionCosts) this.#charge(1, bytes);
   }
 
   #holds(comparison: Comparison): boolean {
@@ -118,7 +123,7 @@ class Decision {
     this.#deleted.push(range);
     for (const [key, record] of this.#read(range)) {
       if (this.changes.has(key)) continue;
-      this.#charge(1, deletionCost(key, record));
+      this.#deletionCosts.push(deletionCost(key, record));
       this.changes.set(key, { type: "delete", key: Uint8Array.from(Buffer.from(key, "latin1")) });
     }
   }
@@ -138,8 +143,12 @@ class Decision {
 export function decideTransaction(
   state: State,
   command: Transaction & RangeLimits,
+  checkPuts: (changes: readonly Change[]) => CommandFailure | null = () => null,
 ): CommandFailure | { readonly succeeded: boolean; readonly changes: readonly Change[] } {
   const decision = new Decision(state, { keysMax: command.keysMax, bytesMax: command.bytesMax });
   const succeeded = decision.run(command);
-  return decision.failure ?? { succeeded, changes: [...decision.changes.values()] };
+  const changes = [...decision.changes.values()];
+  decision.failure ??= checkPuts(changes);
+  decision.chargeDeletions();
+  return decision.failure ?? { succeeded, changes };
 }

@@ -16,6 +16,7 @@ import {
 import { makeEtcd, type TestEtcd } from "../../../testing/api/grpc/etcd.ts";
 import { putOf } from "../../../testing/api/grpc/requests.ts";
 import { until } from "../../../testing/api/http/api.ts";
+import { ISSUER } from "../../../testing/auth/auth.ts";
 import { inBatches } from "./leases.ts";
 
 test("batches keep the order and their limit, and end with the source's error", async () => {
@@ -133,4 +134,27 @@ test("renewals whose responses aren't read count against the memory budget", asy
   await until(() => responses.bytes > 100_000);
   client.disconnect();
   await until(() => responses.bytes === 0);
+});
+
+test("renewals continue while their client has used up its memory for responses", async () => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const codecs = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
+  const renewals = etcd.call("etcdserverpb.Lease/LeaseKeepAlive", codecs);
+  const client = { issuer: ISSUER, subject: "test" };
+  for (const bytes of [20_000, 1]) while (etcd.service.memory.responses.tryReserve(client, bytes));
+  for (let count = 0; count < 200; count += 1) renewals.send({ ID: 1n });
+  for (let count = 0; count < 200; count += 1) assert.equal((await renewals.next())?.ID, 1n);
+});
+
+test("a list of leases counts against the memory budget while it's being built", async (t) => {
+  await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
+  const heldBytes: number[] = [];
+  const page = Array.from({ length: 1000 }, (_, at) => ({ id: BigInt(at + 1) }));
+  t.mock.method(etcd.service.leases, "list", async () =>
+    heldBytes.push(etcd.service.memory.responses.bytes) < 3 ? page : [],
+  );
+  const codecs = [LeaseLeasesRequest, LeaseLeasesResponse] as const;
+  await etcd.ask(etcd.call("etcdserverpb.Lease/LeaseLeases", codecs), {});
+  assert.deepEqual(heldBytes, [0, 80_000, 160_000]);
+  await until(() => etcd.service.memory.responses.bytes === 0);
 });

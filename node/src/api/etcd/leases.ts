@@ -28,12 +28,12 @@ import { fromInt64, toHeader, toInt64 } from "./keys.ts";
 /**
  * Yields what has arrived since the last batch: at least one item and at most `itemsMax`, in order.
  * It reads at most one batch ahead. An error of the source is thrown after the items before it.
- * @param onItem is called for each item as it arrives. What it throws ends the source.
+ * @param onItem is called for each item as it arrives. If it returns false, the batch is full.
  */
 export async function* inBatches<T>(
   source: AsyncIterable<T>,
   itemsMax: number,
-  onItem: () => void = () => undefined,
+  onItem: () => boolean = () => true,
 ): AsyncGenerator<readonly T[], void, void> {
   let batch: T[] = [];
   let isOpen = true;
@@ -44,9 +44,9 @@ export async function* inBatches<T>(
   };
   const read = async (): Promise<void> => {
     for await (const item of source) {
-      onItem();
+      const isFull = !onItem() || batch.length + 1 >= itemsMax;
       if (batch.push(item) === 1) notify();
-      while (isOpen && batch.length >= itemsMax) await changed.promise;
+      while (isOpen && isFull && batch.length > 0) await changed.promise;
       if (!isOpen) return;
     }
   };
@@ -83,6 +83,10 @@ const LEASES_PER_PAGE = 1000;
 const RENEWALS_PER_BATCH_MAX = 2048;
 /** The memory of a renewal until its response is sent. */
 const RENEWAL_BYTES = 256;
+/** So many renewals of a stream need no memory from the budget, so leases outlast a full one. */
+const UNCHARGED_RENEWALS = 32;
+/** The memory of a lease in a list that is being built. */
+const LISTED_LEASE_BYTES = 80;
 
 function positionOf(call: Call): Position {
   return call.service.gate.positionFor(callerOf(call));
@@ -126,7 +130,14 @@ async function keepAlive(
 ): Promise<void> {
   let firstId: bigint | undefined;
   let hasSeveral = false;
-  const hold = (): void => call.admitted.holdResponse(RENEWAL_BYTES);
+  let [pending, charged] = [0, 0];
+  const hold = (): boolean => {
+    pending += 1;
+    if (pending - charged <= UNCHARGED_RENEWALS) return true;
+    const isCharged = call.admitted.tryHoldResponse(RENEWAL_BYTES);
+    if (isCharged) charged += 1;
+    return isCharged;
+  };
   for await (const batch of inBatches(requests, RENEWALS_PER_BATCH_MAX, hold)) {
     const caller = callerOf(call);
     const ids = batch.map(({ ID }) => fromInt64(ID));
@@ -145,7 +156,9 @@ async function keepAlive(
       if (typeof result === "number") await send({ header, ID, TTL: toSeconds(result) });
       else if (!hasSeveral) throw result;
     }
-    call.admitted.releaseResponse(batch.length * RENEWAL_BYTES);
+    pending -= batch.length;
+    call.admitted.releaseResponse(Math.max(0, charged - pending) * RENEWAL_BYTES);
+    charged = Math.min(charged, pending);
   }
 }
 
@@ -182,6 +195,7 @@ async function list(_: LeaseLeasesRequest, call: Call): Promise<LeaseLeasesRespo
     for (const { id } of page) leases.push({ ID: toInt64(id) });
     const last = page.at(-1);
     if (last === undefined || page.length < LEASES_PER_PAGE) break;
+    call.admitted.holdResponse(page.length * LISTED_LEASE_BYTES);
     from = last.id + 1n;
   }
   return { header: toHeader(positionOf(call)), leases };

@@ -179,7 +179,10 @@ export class GrpcServer {
     } else if (typeof routed === "string") this.#start(exchange, messages, target);
     else {
       messages.release();
-      const reply = (): void => messages.reply(routed);
+      const reply = (): void => {
+        messages.reply(routed);
+        void intake.admitted.finish(null);
+      };
       const turn = intake.admitted.nextRequest(0);
       if (turn === undefined) reply();
       else void turn.then(reply);

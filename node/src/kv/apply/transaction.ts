@@ -47,6 +47,8 @@ export function applyTransaction(
   if (typeof succeeded === "string") return failed(view, succeeded);
   const rejection = putsRejection(view, plan.writes);
   if (rejection !== null) return failed(view, rejection);
+  // After the cheap checks, or a failing transaction could scan the same range again and again.
+  if (!plan.chargeDeletes()) return failed(view, "RANGE_TOO_LARGE");
   if (growsTooMuch(view, command, plan.writes)) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
   let changes = 0;
@@ -63,7 +65,7 @@ export function applyTransaction(
   return { type: "transaction", revision: latest, succeeded, changes };
 }
 
-/** Picks the branches and runs all checks, without changing anything. */
+/** Picks the branches and checks the operations, without changing anything. */
 class Plan {
   /** In the order of the operations, which is also the order of the events. They don't overlap. */
   readonly writes: (PutOperation | { readonly type: "delete"; readonly range: KeySpan })[] = [];
@@ -90,6 +92,13 @@ class Plan {
       if (rejection !== null) return rejection;
     }
     return succeeded;
+  }
+
+  /** Scans the ranges to delete. Returns false if they exceed the limits. */
+  chargeDeletes(): boolean {
+    return this.writes.every(
+      (write) => write.type === "put" || this.#budget.delete(this.#view, write.range),
+    );
   }
 
   #holds(comparison: Comparison): boolean | CommandFailure {
@@ -140,10 +149,7 @@ class Plan {
   #addDelete(whole: KeySpan): CommandFailure | null {
     const parts = this.#written.delete(whole);
     if (parts === null) return "DUPLICATE_KEY";
-    for (const range of parts) {
-      if (!this.#budget.delete(this.#view, range)) return "RANGE_TOO_LARGE";
-      this.writes.push({ type: "delete", range });
-    }
+    for (const range of parts) this.writes.push({ type: "delete", range });
     return null;
   }
 }

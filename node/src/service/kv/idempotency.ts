@@ -159,7 +159,7 @@ export class IdempotentWriter {
       // It has scanned the most that a write may, and its client could repeat that without end.
       if (result.type === "failed" && result.code === "RANGE_TOO_LARGE") {
         const tookMs = performance.now() - startedMs;
-        await sleep(Math.max(0, Math.min(tookMs, (deadlineMs - tookMs) / 2)));
+        await sleep(Math.max(0, Math.min(RANGE_WRITES_MAX * tookMs, (deadlineMs - tookMs) / 2)));
       }
       return proposed;
     });

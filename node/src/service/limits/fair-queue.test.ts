@@ -142,7 +142,7 @@ test("the slices of two clients' scans alternate", async (t) => {
   assert.ok(order.lastIndexOf("few") < 45, order.join());
 });
 
-test("each large request has a turn of the event loop to itself", async (t) => {
+test("each turn of the event loop starts only one large request", async (t) => {
   const { queue } = setUp(t);
   const lane = queue.createLane();
   let started = 0;
@@ -167,4 +167,38 @@ test("a flood stays in its window while a quiet client waits for a slow response
   flood.send(1000);
   await pass(1);
   assert.equal(flood.started.length, WINDOW_MIN.besideQuiet);
+});
+
+test("a client's small messages don't wait for one slice of its scan each", async (t) => {
+  const { queue } = setUp(t);
+  const lane = queue.createLane();
+  for (let count = 0; count < 10; count += 1)
+    void queue.startRequest(lane, { ends: null }, LARGE_REQUEST_BYTES + 1);
+  let sent = 0;
+  for (let count = 0; count < 500; count += 1) {
+    void queue.nextSlice(lane);
+    void Promise.resolve(queue.nextMessage(lane, { ends: null }, 0)).then(() => {
+      sent += 1;
+    });
+  }
+  await nextTurn();
+  assert.equal(sent, 500);
+});
+
+test("a scan continues if the quiet client that it pauses for is waiting for it", async (t) => {
+  const { queue, pass, createClient } = setUp(t);
+  const [quiet, busy] = [createClient(), createClient()];
+  quiet.send(1);
+  busy.send(100);
+  quiet.endAll();
+  quiet.send(1);
+  let hasContinued = false;
+  void queue.nextSlice(busy.lane).then(() => {
+    hasContinued = true;
+  });
+  await pass(1);
+  assert.equal(hasContinued, false);
+  queue.noteBlocked(quiet.lane);
+  await pass(1);
+  assert.equal(hasContinued, true);
 });

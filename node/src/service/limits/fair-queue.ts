@@ -22,12 +22,13 @@ const WAITING_MS_MAX = 2000;
 const BYTES_PER_UNIT = 8192;
 /**
  * A larger request can have thousands of parts, and take many milliseconds to decode. So it always
- * waits here, and has a turn of the event loop to itself.
+ * waits here, and each turn of the event loop starts only one.
  */
 export const LARGE_REQUEST_BYTES = 16_384;
 /** A time slice of a scan takes about as long as this many small messages. */
 const SLICE_UNITS = 8;
-const WHOLE_TURN = Number.POSITIVE_INFINITY;
+/** The units of a slice or a large request. Each turn of the event loop serves one lane's. */
+const LONG = Number.POSITIVE_INFINITY;
 /** A client is quiet below this many units a second. */
 export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
 /** The smallest window, and the units of one turn of the event loop. */
@@ -44,6 +45,8 @@ export interface Lane {
   readonly rate: Rate;
   /** The calls in its window, with the times at which they started. */
   running: Map<Waits, number> | null;
+  /** The number of the last turn in which it started a slice or a large request. */
+  lastLongTurn: number;
 }
 
 interface Waiter {
@@ -54,6 +57,9 @@ interface Waiter {
 
 /** Messages and slices have their own queues, because a full window may be waiting for them. */
 type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
+
+/** A lane, and those of its waiters that start next. */
+type Choice = readonly [Lane, Queues, readonly Waiter[]];
 
 export interface FairQueuePorts {
   /** Monotonic. */
@@ -79,6 +85,7 @@ export class FairQueue {
   #pausedAtMs: number | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isDue = false;
+  #longTurns = 0;
   /** The client that was active last, and when it and any other one were. */
   #last: Lane | null = null;
   #lastAtMs = Number.NEGATIVE_INFINITY;
@@ -104,7 +111,7 @@ export class FairQueue {
   createLane(): Lane {
     const rate = new Rate(QUIET.burstMs, this.#ports.nowMs);
     rate.perSecond = QUIET.unitsPerSecond;
-    return { rate, running: null };
+    return { rate, running: null, lastLongTurn: 0 };
   }
 
   /** Reports a message of a client whose latency matters. Others now have to share with it. */
@@ -121,7 +128,7 @@ export class FairQueue {
     const units = unitsOf(bytes);
     const running = windowOf(lane, nowMs);
     if (!this.#isQuiet(lane, units) || isLarge || running.size >= this.#windowAt(nowMs))
-      return this.#wait(lane, "requests", { call, units: isLarge ? WHOLE_TURN : units });
+      return this.#wait(lane, "requests", { call, units: isLarge ? LONG : units });
     if (running.size === 0) {
       this.#urgent.set(lane, nowMs);
       this.#quiet.delete(lane);
@@ -139,6 +146,11 @@ export class FairQueue {
     if (lane.running?.delete(call)) this.#schedule();
   }
 
+  /** Ends the pause for a quiet client, which waits for something that a paused lane may hold. */
+  noteBlocked(lane: Lane): void {
+    if (this.#urgent.delete(lane)) this.#schedule();
+  }
+
   /** Waits until a message may be processed or sent. */
   nextMessage(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
     const units = unitsOf(bytes);
@@ -149,7 +161,7 @@ export class FairQueue {
   /** Waits until a scan may continue, and at least for the next turn of the event loop. */
   nextSlice(lane: Lane): Promise<void> {
     if (this.#isFree(lane) || this.#isQuiet(lane, SLICE_UNITS)) return nextTurn();
-    return this.#wait(lane, "slices", { call: { ends: null }, units: WHOLE_TURN });
+    return this.#wait(lane, "slices", { call: { ends: null }, units: LONG });
   }
 
   #isFree(lane: Lane): boolean {
@@ -235,35 +247,46 @@ export class FairQueue {
   /** Serves one turn of the event loop. Returns false if all waiters are behind full windows. */
   #serveLanes(nowMs: number): boolean {
     this.#adjustWindow(nowMs);
-    const full: [Lane, Queues][] = [];
-    let [units, hasServed] = [0, false];
+    const blocked: [Lane, Queues][] = [];
+    let [units, hasServed] = [0, this.#serveLong(nowMs)];
     // The iteration also visits a lane that is added again, for another round.
     for (const [lane, queues] of this.#waiting) {
       if (units >= this.#windowMinAt(nowMs)) break;
       this.#waiting.delete(lane);
-      const waiters = this.#takeNext(lane, queues, nowMs);
+      const waiters = this.#nextOf(lane, queues, nowMs).filter((one) => one.units !== LONG);
+      start([lane, queues, waiters], nowMs);
       hasServed ||= waiters.length > 0;
-      const isAlone = this.#isAlone(lane, nowMs);
-      for (const waiter of waiters)
-        if (!isAlone || waiter.units === WHOLE_TURN) units += waiter.units;
+      if (!this.#isAlone(lane, nowMs)) for (const waiter of waiters) units += waiter.units;
       if (Object.values(queues).every(({ size }) => size === 0)) continue;
       if (waiters.length > 0) this.#waiting.set(lane, queues);
-      else full.push([lane, queues]);
+      else blocked.push([lane, queues]);
     }
-    for (const [lane, queues] of full) this.#waiting.set(lane, queues);
-    this.#period.wasFull ||= full.length > 0;
+    for (const [lane, queues] of blocked) this.#waiting.set(lane, queues);
     return hasServed;
   }
 
-  /** Ends the first wait in each of a lane's queues, as far as its window allows. */
-  #takeNext(lane: Lane, { requests, messages, slices }: Queues, nowMs: number): readonly Waiter[] {
-    const running = windowOf(lane, nowMs);
-    const hasRoom = running.size < this.#windowAt(nowMs) || this.#isAlone(lane, nowMs);
+  /** Starts the slice or large request of the lane that has had none for the longest time. */
+  #serveLong(nowMs: number): boolean {
+    let next: Choice | null = null;
+    for (const [lane, queues] of this.#waiting) {
+      if (next !== null && lane.lastLongTurn >= next[0].lastLongTurn) continue;
+      const waiters = this.#nextOf(lane, queues, nowMs).filter(({ units }) => units === LONG);
+      if (waiters.length > 0) next = [lane, queues, waiters];
+    }
+    if (next === null) return false;
+    this.#longTurns += 1;
+    next[0].lastLongTurn = this.#longTurns;
+    start(next, nowMs);
+    return true;
+  }
+
+  /** Returns the first waiter in each of a lane's queues, as far as its window allows. */
+  #nextOf(lane: Lane, { requests, messages, slices }: Queues, nowMs: number): readonly Waiter[] {
+    const hasRoom =
+      windowOf(lane, nowMs).size < this.#windowAt(nowMs) || this.#isAlone(lane, nowMs);
+    this.#period.wasFull ||= !hasRoom && requests.size > 0;
     const [[request], [message], [slice]] = [hasRoom ? requests : [], messages, slices];
-    if (request !== undefined) running.set(request.call, nowMs);
-    const waiters = [request, message, slice].filter((one) => one !== undefined);
-    for (const { end } of waiters) end();
-    return waiters;
+    return [request, message, slice].filter((one) => one !== undefined);
   }
 
   #adjustWindow(nowMs: number): void {
@@ -274,6 +297,13 @@ export class FairQueue {
     const grows = wasFull && utilization < GROWTH.utilizationMax;
     const window = grows ? this.#window * GROWTH.factor : this.#window / GROWTH.factor;
     this.#window = Math.max(WINDOW_MIN.besideQuiet, window);
+  }
+}
+
+function start([lane, { requests }, waiters]: Choice, nowMs: number): void {
+  for (const waiter of waiters) {
+    if (requests.has(waiter)) lane.running?.set(waiter.call, nowMs);
+    waiter.end();
   }
 }
 

@@ -7,6 +7,8 @@ import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 
 export class Semaphore {
+  /** Called when a task has to wait for a slot. */
+  onWait: (client: Identity | null) => void = () => undefined;
   readonly #slots: number;
   readonly #slotsPerClient: number;
   #inUse = 0;
@@ -35,7 +37,10 @@ export class Semaphore {
     const startedMs = performance.now();
     const key = client === null ? "" : clientKey(client);
     if (this.#inUse < this.#slots && this.#mayHoldMore(key)) this.#count(key, 1);
-    else await this.#wait(key);
+    else {
+      this.onWait(client);
+      await this.#wait(key);
+    }
     try {
       if (performance.now() - startedMs >= deadlineMs) {
         throw new ApiError("DEADLINE_EXCEEDED", "timed out while waiting for other large reads");
