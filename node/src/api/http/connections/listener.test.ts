@@ -10,6 +10,7 @@ import {
   validForDays,
 } from "../../../../../local/src/index.ts";
 import { makeApiWith, until } from "../../../../testing/api/http/api.ts";
+import { REQUESTS_AHEAD_MAX } from "../response/response-limits.ts";
 import { createListener, readyEvent } from "./listener.ts";
 
 const day = validForDays(1);
@@ -157,6 +158,10 @@ async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
   const [socket] = (await once(server, readyEvent(server))) as [Socket];
   // Stands for earlier responses. It is more than the kernel buffers.
   socket.write(Buffer.alloc(32 * 1_048_576));
+  // So that the few responses that a connection may pipeline exceed the high-water mark.
+  server.prependListener("request", ({ url }, response) => {
+    if (url === "/livez") response.setHeader("padding", "x".repeat(8000));
+  });
   const errors: unknown[] = [];
   let parsed = 0;
   server.on("clientError", (error) => errors.push(Reflect.get(error, "code")));
@@ -189,7 +194,7 @@ for (const scheme of ["http", "https"] as const) {
     await using connection = await connectUndrained(scheme);
     const { client, parsed, errors } = connection;
     // They fit into one TLS record, and their responses exceed the socket's high-water mark.
-    const count = 400;
+    const count = 3 * REQUESTS_AHEAD_MAX;
     await connection.send(LIVEZ.repeat(count));
     await until(() => parsed() === count || errors.length > 0);
     await connection.send(LIVEZ);
