@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { verbs } from "@kvcluster/protocol";
@@ -76,6 +77,11 @@ function sampleOf(samples: Readonly<Record<string, Sample | null>>, { name }: En
 
 async function outcomeOf(call: OpenCall): Promise<string> {
   return `${await call.head} ${await call.read()}`;
+}
+
+function readEntries(file: string): readonly Record<string, string>[] {
+  const lines = readFileSync(file, "utf8").trimEnd().split("\n");
+  return lines.map((line) => JSON.parse(line));
 }
 
 const DENIED = /^40[13]|permission denied|user name is empty/;
@@ -183,13 +189,33 @@ test("each call counts against its client's rate, and each rejection is audited"
       assert.match(outcome, /^429|too many requests|LIMIT_REACHED/, endpoint.title);
     }
   }
-  const entries = readFileSync(file, "utf8")
-    .trimEnd()
-    .split("\n")
-    .map((line) => JSON.parse(line));
+  const entries = readEntries(file);
   assert.deepEqual(
     entries.filter(({ outcome }) => outcome === "LIMIT_REACHED").map(({ method }) => method),
     guarded.map(({ name }) => name),
+  );
+});
+
+test("a request whose headers are too large or malformed is audited on each port", async () => {
+  using directory = makeDirectory();
+  const file = join(directory.path, "audit.log");
+  const large = "x".repeat(40_000);
+  {
+    await using node = await startApis(`--audit.file=${file}`);
+    await node.open(rpc[0] ?? assert.fail(), null, { headers: { large } }).end().head;
+    for (const port of node.ports) {
+      for (const header of [`large: ${large}`, "no colon"]) {
+        const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+        socket.resume().write(`GET / HTTP/1.1\r\n${header}\r\n\r\n`);
+        await new Promise((resolve) => socket.once("close", resolve));
+      }
+    }
+  }
+  const entries = readEntries(file).filter(({ method }) => method === "unknown");
+  const http1 = ["HEADERS_TOO_LARGE", "BAD_REQUEST"];
+  assert.deepEqual(
+    entries.map(({ address, outcome }) => [address, outcome]),
+    ["HEADERS_TOO_LARGE", ...http1, ...http1].map((outcome) => ["127.0.0.1", outcome]),
   );
 });
 

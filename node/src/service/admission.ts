@@ -105,6 +105,12 @@ export class Admission {
   open(rules: MethodRules, source: CallSource): AdmittedCall {
     return new AdmittedCall(this.#shared, rules, source);
   }
+
+  /** Records a request that its transport rejected before it could read a method or a token. */
+  recordUnreadable(peer: Peer, error: ApiError): void {
+    const rejection = { action: "call", about: { method: "unknown" }, error };
+    recordRejection(this.#shared.audit, { identity: null, peer }, rejection);
+  }
 }
 
 interface Shared extends AdmissionPorts {

@@ -124,6 +124,8 @@ export interface Options {
 
 /** Both ports of a node. All calls on etcd's port share one connection, as behind a proxy. */
 export interface TestNode extends TestApi {
+  /** The HTTP API's port and etcd's. */
+  readonly ports: readonly number[];
   open(endpoint: Endpoint, authorization: string | null, options?: Options): OpenCall;
   /** Opens a call and sends a request. It ends the request unless more can follow. */
   call(endpoint: Endpoint, authorization: string | null, sample: Sample): OpenCall;
@@ -171,6 +173,7 @@ export async function startApis(...flags: readonly string[]): Promise<TestNode> 
   };
   return {
     ...api,
+    ports: [http, address].map((one) => Number(one.split(":")[1])),
     open,
     call: (endpoint, authorization, sample) => {
       const path = "path" in sample ? sample.path : undefined;

@@ -130,6 +130,8 @@ export class GrpcServer {
       },
       handle: (stream, origin) => this.#handle(stream, origin),
       handleHttp1: (exchange, origin) => this.#handleJson(exchange, origin),
+      onRejected: (code, { peer }) =>
+        service.admission.recordUnreadable(peer, new ApiError(code, "the request wasn't read")),
     });
   }
 

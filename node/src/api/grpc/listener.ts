@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
+import type { ErrorCode } from "@kvcluster/protocol";
 import type { LimitsConfig, TimeoutsConfig, TlsMode } from "../../config/index.ts";
 import type { ClientCertificate, Service, TaskQueue } from "../../service/index.ts";
 import {
@@ -50,6 +51,7 @@ interface Handler {
   acceptsConnections(): boolean;
   handle(stream: ServerStream, origin: Origin): StreamListener | null;
   handleHttp1(exchange: Exchange, origin: Origin): StreamListener;
+  onRejected(code: ErrorCode, origin: Origin): void;
 }
 
 type AnyConnection = Pick<Connection, "drain" | "tick" | "isAuthenticated" | "isBusy">;
@@ -182,6 +184,7 @@ export class Listener {
       prefaceMs: timeouts.headersMs,
       keepAliveMs: timeouts.keepAliveMs || Number.POSITIVE_INFINITY,
       stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,
+      onRejected: (code: ErrorCode) => handler.onRejected(code, origin),
     };
     const connection: AnyConnection = isHttp1
       ? this.#http1.serve(socket, { ...setup, handle: (one) => handler.handleHttp1(one, origin) })

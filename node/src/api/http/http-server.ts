@@ -195,7 +195,6 @@ export class ApiServer {
   }
 
   #createApp(): FastifyInstance {
-    const { metrics, logger } = this.setup;
     const app = fastify({
       logger: false,
       genReqId: this.#newRequestId,
@@ -206,8 +205,7 @@ export class ApiServer {
       routerOptions: { maxParamLength: PARAMETER_CHARS_MAX, querystringParser: () => ({}) },
       schemaController: { compilersFactory: withoutDefaultCompilers },
       serverFactory: (handler) => createListener(this.setup, handler),
-      clientErrorHandler: (error, socket) =>
-        respondToConnectionError(error, socket, { metrics, logger }),
+      clientErrorHandler: (error, socket) => respondToConnectionError(error, socket, this.setup),
       frameworkErrors: (error, request, reply) => {
         this.#openFrom(null, request, reply).fail(error);
       },

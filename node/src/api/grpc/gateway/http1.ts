@@ -214,6 +214,11 @@ export class Http1Server {
     // With a listener, node:http reads from the stream instead of its handle. That keeps bytes that
     // were already read in order, and avoids findings/node-https-paused-parser.sh.
     socket.on("data", () => undefined);
+    // node:http responds to a request that it can't parse, and destroys the socket with the error.
+    socket.once("error", ({ code = "" }: NodeJS.ErrnoException) => {
+      if (code === "HPE_HEADER_OVERFLOW") setup.onRejected("HEADERS_TOO_LARGE");
+      else if (code.startsWith("HPE_")) setup.onRejected("BAD_REQUEST");
+    });
     return connection;
   }
 }

@@ -100,6 +100,8 @@ export interface ConnectionSetup {
   readonly stalledMs: number;
   /** Must not throw. Returns null to reject the stream, which lets the client try again. */
   readonly handle: (stream: ServerStream) => StreamListener | null;
+  /** Reports a request that was rejected without a call of `handle`. */
+  readonly onRejected: (code: "BAD_REQUEST" | "HEADERS_TOO_LARGE" | "OVERLOADED") => void;
 }
 
 type Phase = "preface" | "settings" | "open" | "draining" | "ended";
@@ -329,6 +331,7 @@ export class Connection {
       this.#streams.size >= STREAMS_MAX + this.#extraStreams ||
       this.#handlers.isFull(this.#extraStreams);
     if (headers === null || isFull) {
+      this.#setup.onRejected(headers === null ? "BAD_REQUEST" : "OVERLOADED");
       this.#reset(streamId, headers === null ? errorCodes.protocol : errorCodes.refusedStream);
       return;
     }
@@ -336,6 +339,7 @@ export class Connection {
     this.#streams.set(streamId, stream);
     this.#idleMs = 0;
     if (fields === null) {
+      this.#setup.onRejected("HEADERS_TOO_LARGE");
       this.#tooLarge ??= tooLargeResponse(this.#setup.headerBytesMax);
       stream.end(this.#tooLarge);
     } else {

@@ -78,6 +78,7 @@ test("node:http2 and this server understand each other's headers", async (t) => 
   const server = createServer((socket) => {
     const connection = new Connection(socket, {
       ...{ headerBytesMax: 65_536, prefaceMs: 1, keepAliveMs: 1, stalledMs: 1 },
+      onRejected: () => undefined,
       headerNames: new Set(names),
       frameQueue: new FrameQueue(new Scheduler().frames),
       handle: (stream) => {

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import { closeOnInput, type ErrorCode } from "@kvcluster/protocol";
-import { ApiError, type ApiLog } from "../../../service/index.ts";
+import { ApiError, type ApiLog, type Service } from "../../../service/index.ts";
 import type { RequestMetrics } from "../exchange.ts";
 import { problemResponse } from "../response/problem.ts";
 import { isShakingHands } from "./listener.ts";
@@ -30,13 +30,14 @@ function isResponding(socket: Socket): boolean {
 interface ErrorPorts {
   readonly metrics: RequestMetrics;
   readonly logger: ApiLog;
+  readonly service: Service;
 }
 
 /** Responds to a connection's error and closes the connection. */
 export function respondToConnectionError(
   error: Error,
   socket: Socket,
-  { metrics, logger }: ErrorPorts,
+  { metrics, logger, service }: ErrorPorts,
 ): void {
   if (isShakingHands(socket)) {
     logger.debug({ error: error.message, address: socket.remoteAddress }, "TLS handshake failed");
@@ -50,6 +51,7 @@ export function respondToConnectionError(
   }
   const [code, detail] = codes[cause] ?? ["BAD_REQUEST", "the request is not valid HTTP/1.1"];
   const rejection = error instanceof ApiError ? error : new ApiError(code, detail);
+  service.admission.recordUnreadable(socket, rejection);
   const response = problemResponse(rejection, randomUUID(), null);
   const { status, headers, body } = response;
   metrics.finished({ method: "", route: "unknown", status, code: rejection.code, seconds: 0 });

@@ -68,6 +68,7 @@ export class RawClient {
     };
     this.connection = new Connection(wire, {
       ...{ headerBytesMax: 16_384, prefaceMs: 10_000, keepAliveMs: 72_000, stalledMs: 30_000 },
+      onRejected: () => undefined,
       headerNames: new Set(),
       frameQueue: new FrameQueue(new Scheduler().frames),
       handle: (stream) => {
