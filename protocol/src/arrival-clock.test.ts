@@ -58,6 +58,7 @@ test("connections that wait to be accepted are accepted one in each turn", () =>
     loop.endTurns(1);
     assert.ok(loop.clock.waitedMs(nowMs) >= 8_000, "more may wait");
   }
+  assert.equal(loop.clock.waitedMs(12_000, 9_000), 0, "this connection was read long ago");
   loop.endTurns(3);
   assert.equal(loop.clock.waitedMs(12_001), 0, "the backlog is empty");
   assert.equal(loop.isIdle, true);

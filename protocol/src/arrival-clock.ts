@@ -56,9 +56,13 @@ export class ArrivalClock {
     this.#quietTurns = -1;
   }
 
-  /** The longest time that a request read at `nowMs` may have waited; 0 when it isn't worth it. */
-  waitedMs(nowMs: number): number {
-    const waitedMs = nowMs - (this.#stalledSinceMs ?? this.#beats[0] ?? nowMs);
+  /**
+   * The longest time that a request read at `nowMs` may have waited; 0 when it isn't worth it.
+   * @param connectedMs when its connection was accepted. Only a new one can have been in the backlog.
+   */
+  waitedMs(nowMs: number, connectedMs: number = nowMs): number {
+    const oldestMs = this.#beats[0] ?? nowMs;
+    const waitedMs = nowMs - ((connectedMs >= oldestMs ? this.#stalledSinceMs : null) ?? oldestMs);
     return waitedMs > UNNOTICED_MS_MAX ? waitedMs : 0;
   }
 

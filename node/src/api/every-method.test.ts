@@ -3,6 +3,7 @@
  * come from the servers' own tables. A new one is covered, or fails here until it has a sample.
  */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -20,7 +21,16 @@ import {
   startApis,
   type TestNode,
 } from "../../testing/api/methods.ts";
-import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
+import {
+  AUDIENCE,
+  ISSUER,
+  makeDirectory,
+  makeKeyPair,
+  signToken,
+} from "../../testing/auth/auth.ts";
+import { type CallSource, codeOf, NO_METHOD } from "../service/index.ts";
+import { EXTRA_CHUNKS_PER_SECOND } from "../tls/http1-parser.ts";
+import { UNFINISHED_HEADERS_MAX } from "../tls/unfinished-headers.ts";
 
 const { password, hash } = await generatePassword();
 const everything = [{ prefix: "", verbs: ["read", "write", "admin"] }];
@@ -217,6 +227,97 @@ test("a request whose headers are too large or malformed is audited on each port
     entries.map(({ address, outcome }) => [address, outcome]),
     ["HEADERS_TOO_LARGE", ...http1, ...http1].map((outcome) => ["127.0.0.1", outcome]),
   );
+});
+
+test("a flood of forged tokens waits, and a valid token among them is admitted", async () => {
+  using directory = makeDirectory();
+  const { publicPem, signer } = makeKeyPair("ES512");
+  const file = directory.write("key.pem", publicPem);
+  const key = { name: "idp", algorithm: "ES512", file, issuer: ISSUER, audiences: [AUDIENCE] };
+  await using node = await startApis(
+    `--auth.keys=${JSON.stringify([{ ...key, grants: "trusted" }])}`,
+  );
+  const claims = { iss: ISSUER, aud: AUDIENCE, exp: Math.floor(Date.now() / 1000) + 600 };
+  const tokenOf = (sub: string): string =>
+    `Bearer ${signToken(signer, { ...claims, sub, kv: everything })}`;
+  const forged = tokenOf("a").replace(/[^.]+$/, tokenOf("b").replace(/.*\./, ""));
+  const { admission } = node.setup.service;
+  const peer = { remoteAddress: "192.0.2.1" };
+  const source = { name: "", authorization: forged, peer, evict: () => undefined } as CallSource;
+  const flood = Array.from({ length: 2000 }, () =>
+    admission.open(guarded[0]?.rules ?? NO_METHOD, source),
+  );
+  const verified = (): number =>
+    flood.filter((one) => codeOf(one.rejection) === "TOKEN_INVALID").length;
+  for (const [at, endpoint] of [...named("/Put"), ...named("PUT /v1/kv/{key}")].entries()) {
+    const token = tokenOf(`client-${at}`);
+    const sample = endpoint.method ? { message: putOf("a", "x") } : { body: "x" };
+    assert.match(await outcomeOf(node.call(endpoint, token, sample)), /^20/, endpoint.title);
+  }
+  assert.ok(verified() < flood.length / 2, `${verified()} were verified`);
+  for (const call of flood) call.close();
+  await until(() => node.setup.service.memory.usage().every((kind) => kind.bytes === 0));
+});
+
+test("a body in small chunks is accepted, but an endless one ends its connection", async () => {
+  await using node = await start({});
+  const send = (port: number, headers: string, chunks: number) => {
+    const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+    const start = `PUT /v1/kv/a HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n${headers}`;
+    socket.write(`${start}\r\n${"1\r\na\r\n".repeat(chunks)}`);
+    return socket;
+  };
+  const accepted = send(node.ports[0] ?? 0, `authorization: ${node.bearer()}\r\n`, 5000);
+  accepted.write("0\r\n\r\n");
+  assert.match(`${await once(accepted, "data")}`, /^HTTP\/1.1 20/);
+  accepted.destroy();
+  for (const port of node.ports) {
+    const rejected = send(port, "", 0).resume();
+    rejected.allowHalfOpen = true;
+    const closed = new Promise((resolve) => rejected.once("close", resolve));
+    let chunks = 0;
+    for (; !rejected.destroyed && chunks < 100 * EXTRA_CHUNKS_PER_SECOND; chunks += 10_000)
+      await new Promise((resolve) => rejected.write("1\r\na\r\n".repeat(10_000), resolve));
+    assert.ok(rejected.destroyed, `${chunks} chunks`);
+    await closed;
+  }
+});
+
+test("only a few connections can leave a request with many headers unfinished", async () => {
+  await using node = await start({});
+  const [http = 0, etcd = 0] = node.ports;
+  const http1 = `GET / HTTP/1.1\r\n${"a: b\r\n".repeat(40)}`;
+  const settingsAndHeaders = Buffer.from("000000040000000000" + "000000010000000001", "hex");
+  const http2 = Buffer.concat([
+    Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
+    settingsAndHeaders,
+  ]);
+  for (const [port, start] of [
+    [http, http1],
+    [etcd, http1],
+    [etcd, http2],
+  ] as const) {
+    const sockets = Array.from({ length: UNFINISHED_HEADERS_MAX + 3 }, () => {
+      const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+      socket.resume().write(start);
+      return socket;
+    });
+    await until(() => sockets.filter(({ destroyed }) => destroyed).length === 3);
+    for (const socket of sockets) socket.destroy();
+  }
+});
+
+test("what a stream has decoded of its last request is bounded and counted", async () => {
+  await using node = await start({});
+  const [watch = assert.fail()] = named("/Watch");
+  const filters = Array.from({ length: 100 }, () => 0 as const);
+  const many = node.call(watch, node.bearer(), { message: watchOf("a", "", { filters }) });
+  assert.match(await many.head, /isn't a message of this method/);
+  const long = node.call(watch, node.bearer(), { message: watchOf("a".repeat(2000), "") });
+  await long.head;
+  assert.ok(node.memory.uploads.bytes > 2000);
+  long.close();
+  await until(() => node.memory.uploads.bytes === 0);
 });
 
 const VALUE_BYTES = 300_000;

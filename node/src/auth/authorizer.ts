@@ -106,6 +106,7 @@ export function createTokenAuthorizer(options: {
       const outcome = await options.logIn(request, address);
       return "token" in outcome ? outcome : fail(outcome);
     },
+    isCostlyToVerify: (authorization) => verifier.isCostly(authorization, nowMs()),
     version: () => verifier.rules,
     hasVerb: ({ grants }, verb) => grants.some(({ verbs }) => verb === null || verbs.has(verb)),
     hasUser: (name) => verifier.rules.policies.users.has(name),

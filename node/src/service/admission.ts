@@ -12,7 +12,7 @@
 import type { Socket } from "node:net";
 import { errorInfo, type LoginRequest, type LoginResponse, type Verb } from "@kvcluster/protocol";
 import type { LimitsConfig } from "../config/index.ts";
-import type { ApiError } from "./api-error.ts";
+import { ApiError } from "./api-error.ts";
 import { type Audit, type Peer, recordRejection } from "./audit.ts";
 import type { ClientCertificate, Identity, Permission } from "./authorization.ts";
 import type { Caller, Gate } from "./gate.ts";
@@ -22,6 +22,8 @@ import type { FairQueue, Lane } from "./limits/fair-queue.ts";
 import { Groups } from "./limits/groups.ts";
 import type { MemoryBudget, MemoryKind } from "./limits/memory-budget.ts";
 import type { Waits } from "./limits/rate.ts";
+import { onBehalfOf } from "./limits/scheduler.ts";
+import { VerificationQueue } from "./limits/verification-queue.ts";
 
 /**
  * Who may call a method. Others are rejected before the body is read.
@@ -86,7 +88,7 @@ export const LOGIN_BYTES_MAX = 4096;
 
 const NO_PERMISSIONS: readonly Permission[] = [];
 /** The HTTP statuses of errors that mean "not allowed", unlike "not found" or "no leader". */
-const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429]);
+const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429, 431]);
 
 function isRejection({ code }: ApiError): boolean {
   if (code === "OVERLOADED" || code === "QUOTA_EXCEEDED") return true;
@@ -98,7 +100,8 @@ export class Admission {
   readonly #shared: Shared;
 
   constructor(ports: AdmissionPorts) {
-    this.#shared = { ...ports, evictable: new Groups(), large: new Set() };
+    const verifications = new VerificationQueue();
+    this.#shared = { ...ports, evictable: new Groups(), large: new Set(), verifications };
   }
 
   /** Decides on a call by its headers. The transport must `finish` it even if it's rejected. */
@@ -118,6 +121,7 @@ interface Shared extends AdmissionPorts {
   readonly evictable: Groups<AdmittedCall>;
   /** Those of them that hold more than a login can, oldest first. */
   readonly large: Set<AdmittedCall>;
+  readonly verifications: VerificationQueue;
 }
 
 /** A call on the admission path. Its methods that return a promise or undefined never reject. */
@@ -128,9 +132,14 @@ export class AdmittedCall {
    * Who its memory is charged to. Tokens without any permission cost nothing to get, so they share
    * the memory of unauthenticated clients.
    */
-  readonly owner: Identity | null = null;
+  owner: Identity | null = null;
   /** Why it must not be served; null if it may. */
-  readonly rejection: unknown = null;
+  rejection: unknown = null;
+  /**
+   * Set if its token has to wait for its verification. The call is rejected unless the transport
+   * waits for this before it reads `rejection`.
+   */
+  readonly verifying: Promise<void> | undefined;
   /** How long its request has waited for its turn. That is a part of its deadline. */
   waitedMs = 0;
   readonly #shared: Shared;
@@ -160,20 +169,59 @@ export class AdmittedCall {
     this.#rules = rules;
     this.#source = source;
     if (rules.access === "public") return;
-    const { gate, clients, connections } = shared;
+    const { gate, verifications } = shared;
+    if (!verifications.isBusy || !gate.isCostlyToVerify(source.authorization)) {
+      this.#admit();
+      return;
+    }
+    this.rejection = new ApiError("OVERLOADED", "the call ended before its token was verified");
+    const turn = verifications.wait(source.peer.remoteAddress ?? "", this.#waits);
+    this.verifying = this.#timed(turn)?.then(() => {
+      if (this.#isOpen) this.#admit();
+    });
+  }
+
+  #admit(): void {
+    const { gate, clients, connections, verifications } = this.#shared;
+    const { socket, authorization } = this.#source;
+    const startedMs = performance.now();
+    this.rejection = null;
     try {
       this.#version = gate.version;
       const identity = this.#authenticate();
       this.identity = identity;
-      this.owner = gate.hasVerb(identity, null) ? identity : null;
-      if (this.owner !== null) connections.identified(source.socket, identity);
-      this.#isInFlight = this.owner !== null && !rules.isOpenEnded;
+      if (gate.hasVerb(identity, null)) {
+        this.#setOwner(identity);
+        connections.identified(socket, identity);
+      }
+      this.#isInFlight = this.owner !== null && !this.#rules.isOpenEnded;
       // Forbidden requests count too, or a client could send them without limit.
       this.#usage = clients.enter(identity, this.#isInFlight);
       this.#checkAccess(identity);
     } catch (error) {
       this.rejection = error;
+      if (this.identity === null && gate.isCostlyToVerify(authorization))
+        verifications.charge(performance.now() - startedMs);
     }
+  }
+
+  /** Charges the owner for the memory that the call has reserved while it was `verifying`. */
+  #setOwner(owner: Identity): void {
+    if (this.#address !== null) {
+      const { memory, evictable, large } = this.#shared;
+      for (const kind of [memory.streams, memory.uploads, memory.responses]) {
+        kind.release(null, this.#bytesOf(kind));
+        kind.overdraw(owner, this.#bytesOf(kind));
+      }
+      evictable.delete(this.#address, this);
+      large.delete(this);
+    }
+    this.owner = owner;
+  }
+
+  /** Runs the call's method. Its tasks, also later ones, take turns with other clients' tasks. */
+  run<T>(method: () => T): T {
+    return onBehalfOf(this.#lane, method);
   }
 
   /**

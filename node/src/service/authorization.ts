@@ -94,6 +94,8 @@ export interface Authorizer<I extends Identity = Identity> {
   version(): unknown;
   /** Whether an identity has `verb` on at least one key; null: any verb. */
   hasVerb(identity: I, verb: Verb | null): boolean;
+  /** Whether `authenticate` would have to verify a long token or a public-key signature. */
+  isCostlyToVerify(authorization: string | undefined): boolean;
   /** For the audit log. A response must never depend on it. */
   hasUser(name: string): boolean;
   /** The prefixes on which an identity has `verb`, in any order. They may overlap. */

@@ -161,6 +161,11 @@ export class Gate {
     }
   }
 
+  /** Whether `authenticate` would have to verify a long token or a public-key signature. */
+  isCostlyToVerify(authorization: string | undefined): boolean {
+    return this.#authorizer.isCostlyToVerify(authorization);
+  }
+
   /** Whether an identity has `verb` on at least one key; null: any verb. It isn't audited. */
   hasVerb(identity: Identity, verb: Verb | null): boolean {
     return this.#authorizer.hasVerb(identity, verb);

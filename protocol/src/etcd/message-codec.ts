@@ -39,7 +39,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The codec of a message, in the Protocol Buffers binary format. */
 export interface Message<T> {
   encode(message: T): Uint8Array;
-  /** @param partsMax messages and packed numbers, which take much more memory than their bytes */
+  /** @param partsMax messages and items of lists, which take much more memory than their bytes */
   decode(input: Uint8Array, partsMax?: number): T;
   /** `write` and `read` are for a message inside another one. */
   write(writer: BinaryWriter, message: T): BinaryWriter;
@@ -170,6 +170,8 @@ type Items<T> = readonly NonNullable<T>[];
 export function repeated<T>({ describe, absent, write, reads }: Field<T>): Field<Items<T>> {
   const none: Items<T> = [];
   const add = (before: Items<T>, item: T): Items<T> => {
+    // A message has counted itself.
+    if (typeof item !== "object" || item instanceof Uint8Array) countPart();
     const items = before === none ? [] : (before as NonNullable<T>[]);
     items.push(item as NonNullable<T>);
     return items;
@@ -179,10 +181,7 @@ export function repeated<T>({ describe, absent, write, reads }: Field<T>): Field
     const packed: Read<Items<T>> = (reader, before) => {
       const end = reader.uint32() + reader.pos;
       let items = before;
-      while (reader.pos < end) {
-        countPart();
-        items = one(reader, items);
-      }
+      while (reader.pos < end) items = one(reader, items);
       return items;
     };
     return tag % 8 === VARINT

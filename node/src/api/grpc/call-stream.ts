@@ -10,6 +10,8 @@ const okTrailers = encodeHeaders({ "grpc-status": "0" });
 
 /** Clients accept 8 KiB of trailers, and a byte can take three. */
 const TEXT_BYTES_MAX = 2_048;
+/** The memory that is reserved for each stream covers one request of this size. */
+const SMALL_MESSAGE_BYTES = 1_024;
 
 function percentEncode(text: string): string {
   return Buffer.from(text)
@@ -19,7 +21,7 @@ function percentEncode(text: string): string {
 
 export interface Intake {
   readonly messageBytesMax: number;
-  /** A message counts from its arrival until the next one is read, or the call is released. */
+  /** A message counts from its arrival until the method has the next one, or the call is released. */
   readonly admitted: AdmittedCall;
   /** Time limit for receiving a message. */
   readonly bodyMs: number;
@@ -37,6 +39,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   readonly #reader: DelimitedReader;
   /** How long the current read has waited for the client. */
   #receivingMs = 0;
+  #lastBytes = 0;
   /** Why no more can be read. */
   #failure: unknown = null;
   #isRequestComplete = false;
@@ -58,7 +61,9 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   }
 
   read(): Promise<Uint8Array | null> {
-    this.admitted.keepRequest(this.#reader.pendingBytes);
+    // The method can still refer to the last message while it waits for the next one.
+    const lastBytes = this.#lastBytes > SMALL_MESSAGE_BYTES ? this.#lastBytes : 0;
+    this.admitted.keepRequest(this.#reader.pendingBytes + lastBytes);
     this.#receivingMs = 0;
     const reading = Promise.withResolvers<Uint8Array | null>();
     this.#reading = reading;
@@ -165,6 +170,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
         this.#stream.requestMore();
         return;
       }
+      this.#lastBytes = message?.length ?? 0;
       const turn = message === null ? undefined : this.admitted.nextRequest(message.length);
       reading.resolve(turn === undefined ? message : turn.then(() => this.#unlessLeft(message)));
     } catch (error) {

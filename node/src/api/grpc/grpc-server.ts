@@ -129,6 +129,7 @@ export class GrpcServer {
         return this.#hasBegun && !["removed", "corrupt"].includes(service.facts.phase());
       },
       handle: (stream, origin) => this.#handle(stream, origin),
+      holdTooLarge: (stream, origin) => this.#holdTooLarge(stream, origin),
       handleHttp1: (exchange, origin) => this.#handleJson(exchange, origin),
       onRejected: (code, { peer }) =>
         service.admission.recordUnreadable(peer, new ApiError(code, "the request wasn't read")),
@@ -161,6 +162,15 @@ export class GrpcServer {
     const messages = new GrpcCall(stream, this.#admit(stream, target), bodies);
     if (!holdStream(messages, stream)) return null;
     this.#start(stream, messages, target);
+    return messages;
+  }
+
+  #holdTooLarge(stream: ServerStream, origin: Origin): CallStream | null {
+    const intake = this.#admit(stream, this.#targetOf("", origin));
+    const messages = new GrpcCall(stream, intake, this.#setup.service.scheduler.bodies);
+    if (!holdStream(messages, stream)) return null;
+    messages.release();
+    void intake.admitted.finish(new ApiError("HEADERS_TOO_LARGE", "the request wasn't read"));
     return messages;
   }
 
@@ -228,10 +238,11 @@ export class GrpcServer {
     let code = "OK";
     try {
       if (method === undefined) throw unknownMethod(path);
+      if (admitted.verifying !== undefined) await admitted.verifying;
       if (admitted.rejection !== null) throw admitted.rejection;
       if (this.#lacksLeader(request)) throw etcdError(etcdErrors.noLeader);
       if (method.isOpenEnded) this.#streams.set(messages, request);
-      await method.serve(messages, call);
+      await admitted.run(() => method.serve(messages, call));
       messages.end(statusCodes.ok, "");
     } catch (error) {
       const failed = this.#reject(error, messages, request);

@@ -11,6 +11,7 @@ import {
   certificateOf,
   contextOf,
   followCertificate,
+  UnfinishedHeaders,
 } from "../../tls/index.ts";
 import type { Exchange } from "./gateway/exchange.ts";
 import { Http1Server } from "./gateway/http1.ts";
@@ -50,6 +51,7 @@ interface Handler {
   readonly connections: Service["connections"];
   acceptsConnections(): boolean;
   handle(stream: ServerStream, origin: Origin): StreamListener | null;
+  holdTooLarge(stream: ServerStream, origin: Origin): StreamListener | null;
   handleHttp1(exchange: Exchange, origin: Origin): StreamListener;
   onRejected(code: ErrorCode, origin: Origin): void;
 }
@@ -100,6 +102,7 @@ export class Listener {
   readonly #silent = new Set<Socket>();
   readonly #http1: Http1Server;
   readonly #frameQueue: FrameQueue;
+  readonly #unfinished = new UnfinishedHeaders();
 
   constructor(setup: ListenerSetup, handler: Handler) {
     const { certificate, limits } = setup;
@@ -181,6 +184,8 @@ export class Listener {
       headerBytesMax: limits.headerBytesMax,
       headerNames: this.#handler.headerNames,
       frameQueue: this.#frameQueue,
+      unfinished: this.#unfinished,
+      holdTooLarge: (stream: ServerStream) => handler.holdTooLarge(stream, origin),
       prefaceMs: timeouts.headersMs,
       keepAliveMs: timeouts.keepAliveMs || Number.POSITIVE_INFINITY,
       stalledMs: timeouts.requestMaxMs + timeouts.bodyMs,

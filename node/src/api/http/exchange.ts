@@ -61,7 +61,7 @@ export interface ExchangePorts {
   readonly metrics: RequestMetrics;
   readonly responses: ResponseLimits;
   /** The longest time that a request read at `nowMs` may have waited. */
-  readonly waitedMs: (nowMs: number) => number;
+  readonly waitedMs: (nowMs: number, socket: Socket) => number;
   /** True while the server closes or its node leaves the Service: connections are not kept. */
   readonly closing: () => boolean;
   readonly ended: (exchange: Exchange) => void;
@@ -127,7 +127,7 @@ export class Exchange implements CallSource {
     this.socket = raw.socket;
     this.#request = raw.request;
     this.#response = raw.response;
-    this.#waitedMs = ports.waitedMs(this.#startedAt);
+    this.#waitedMs = ports.waitedMs(this.#startedAt, raw.socket);
     const { headers: given } = raw.request;
     this.authorization = given.authorization;
     const needsToken = given.authorization !== undefined || isFromBrowser(given);
@@ -207,7 +207,7 @@ export class Exchange implements CallSource {
     // The client has disconnected.
     if (response.destroyed) return;
     const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
-    const lengthHeader = status === 304 ? [] : this.#hold(length);
+    const lengthHeader = status === 304 ? [] : this.#hold(length, status);
     response.writeHead(status, [...list, ...this.#commonHeaders(), ...lengthHeader]);
     response.end(body);
   }
@@ -216,14 +216,15 @@ export class Exchange implements CallSource {
     const response = this.#response;
     if (response.destroyed) return;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-    response.writeHead(200, [...list, ...this.#commonHeaders(), ...this.#hold(length)]);
+    response.writeHead(200, [...list, ...this.#commonHeaders(), ...this.#hold(length, 200)]);
     for (const piece of pieces.slice(0, -1)) response.write(piece);
     response.end(pieces.at(-1) ?? "");
   }
 
   /** Reserves memory for a body. @returns its header @throws ApiError OVERLOADED */
-  #hold(length: number): readonly string[] {
-    this.#ports.responses.hold(this, this.#response, length);
+  #hold(length: number, status: number): readonly string[] {
+    // An error is short, and there would be no other way to report that it doesn't fit.
+    if (status < 400) this.#ports.responses.hold(this, this.#response, length);
     this.admitted.count(length);
     return ["content-length", String(length)];
   }

@@ -57,6 +57,8 @@ export interface ServerSetup extends ListenerSetup {
 
 /** Longest path parameter, for example a member's id. */
 const PARAMETER_CHARS_MAX = 128;
+/** The memory of a request that waits for its verification. */
+const WAITING_REQUEST_BYTES = 16_384;
 const noBody = new Uint8Array(0);
 
 const noParams: Call["params"] = {};
@@ -80,9 +82,9 @@ export class ApiServer {
   readonly setup: ServerSetup;
   readonly #ports: ExchangePorts;
   /** All connections, also those whose TLS handshake isn't over. */
-  readonly #accepted = new Set<Socket>();
-  /** Connections that are ready for HTTP. */
-  readonly #sockets = new Set<Socket>();
+  readonly #accepted = new Map<Socket, number>();
+  /** Connections that are ready for HTTP, and since when. */
+  readonly #sockets = new Map<Socket, number>();
   readonly #inFlight = new OpenExchanges<Exchange>();
   readonly #drain: ConnectionDrain;
   readonly #arrivals = new ArrivalClock();
@@ -103,7 +105,8 @@ export class ApiServer {
       logger: limitErrorLines(setup.logger),
       metrics: setup.metrics,
       responses: new ResponseLimits(stalledMs(setup.timeouts)),
-      waitedMs: (nowMs) => Math.max(this.#arrivals.waitedMs(nowMs), this.#plain.heldMs),
+      waitedMs: (nowMs, socket) =>
+        Math.max(this.#arrivals.waitedMs(nowMs, this.#sockets.get(socket)), this.#plain.heldMs),
       closing: () => this.#drain.isActive,
       ended: (exchange) => this.#inFlight.delete(exchange),
     };
@@ -160,7 +163,7 @@ export class ApiServer {
     const { server } = this.app;
     const { shutdownGraceMs } = this.setup.timeouts;
     const cut = setTimeout(() => {
-      for (const socket of this.#accepted) socket.destroy();
+      for (const socket of this.#accepted.keys()) socket.destroy();
     }, shutdownGraceMs);
     try {
       if (server.listening) await this.#closeConnections();
@@ -191,7 +194,7 @@ export class ApiServer {
 
   #unusedConnections(): readonly Socket[] {
     const busy = this.#busyConnections();
-    return [...this.#sockets].filter((socket) => !busy.has(socket));
+    return [...this.#sockets.keys()].filter((socket) => !busy.has(socket));
   }
 
   #createApp(): FastifyInstance {
@@ -236,7 +239,8 @@ export class ApiServer {
     });
     app.addHook("onRequest", (request, reply, done) => {
       // Where no route matched, none has admitted it.
-      if (!request.is404 || this.#admit(null, request, reply)) done();
+      if (request.is404) this.#admit(null, { request, reply }, done);
+      else done();
     });
     app.addHook("preValidation", (request, _reply, done) => {
       const { route, target, admitted } = request.exchange;
@@ -267,9 +271,7 @@ export class ApiServer {
       url: route.url,
       schema: route.schema,
       // One for each route: to ask fastify for a request's route builds an object each time.
-      onRequest: (request, reply, done) => {
-        if (this.#admit(route, request, reply)) done();
-      },
+      onRequest: (request, reply, done) => this.#admit(route, { request, reply }, done),
       handler: (request, reply) => {
         // The exchange writes the response, so that it's the same as on the fast path.
         reply.hijack();
@@ -287,6 +289,12 @@ export class ApiServer {
       ) ?? null;
     const about = { requestId: this.#newRequestId(request), target };
     const exchange = this.#open(route, about, raw);
+    afterVerification(exchange, () => this.#receivePlain(exchange, request));
+    return exchange;
+  }
+
+  #receivePlain(exchange: Exchange, request: PlainRequest): void {
+    const { route, target } = exchange;
     try {
       if (route === null) throw new ApiError("NOT_FOUND", "no route has this path");
       checkAdmitted(exchange, request);
@@ -301,7 +309,6 @@ export class ApiServer {
     } catch (error) {
       exchange.fail(error);
     }
-    return exchange;
   }
 
   /** Validates in the same order as fastify. @throws ApiError */
@@ -331,24 +338,33 @@ export class ApiServer {
     return this.#open(route, about, { socket, request: request.raw, response: reply.raw });
   }
 
-  /** Everything that can be decided from the headers. False if the request was rejected. */
-  #admit(route: Route | null, request: FastifyRequest, reply: FastifyReply): boolean {
+  /** Decides everything that can be decided from the headers. Calls `done` unless it rejects. */
+  #admit(
+    route: Route | null,
+    { request, reply }: { readonly request: FastifyRequest; readonly reply: FastifyReply },
+    done: () => void,
+  ): void {
     if (request.raw.socket.writableEnded) {
       // The connection's last response was already sent.
       reply.hijack();
-      return false;
+      return;
     }
     const exchange = this.#openFrom(route, request, reply);
     request.exchange = exchange;
-    try {
-      this.#ports.responses.admit(request.raw.socket, reply.raw);
-      checkAdmitted(exchange, request.raw);
-      return true;
-    } catch (error) {
-      reply.hijack();
-      exchange.fail(error);
-      return false;
-    }
+    const passes = (check: () => void): boolean => {
+      try {
+        check();
+        return true;
+      } catch (error) {
+        reply.hijack();
+        exchange.fail(error);
+        return false;
+      }
+    };
+    if (!passes(() => this.#ports.responses.admit(exchange, reply.raw))) return;
+    afterVerification(exchange, () => {
+      if (passes(() => checkAdmitted(exchange, request.raw))) done();
+    });
   }
 
   #readBody(
@@ -375,9 +391,11 @@ export class ApiServer {
 
   #serve(route: Route, exchange: Exchange, input: Input): void {
     try {
-      route.handler(this.#toCall(route, exchange, input)).then(
-        (response) => exchange.send(response),
-        (error: unknown) => exchange.fail(error),
+      void exchange.admitted.run(() =>
+        route.handler(this.#toCall(route, exchange, input)).then(
+          (response) => exchange.send(response),
+          (error: unknown) => exchange.fail(error),
+        ),
       );
     } catch (error) {
       exchange.fail(error);
@@ -416,13 +434,24 @@ export class ApiServer {
   }
 }
 
+/** Calls `next` at once, unless the request's token has to wait for its verification. */
+function afterVerification({ admitted }: Exchange, next: () => void): void {
+  if (admitted.verifying === undefined) {
+    next();
+    return;
+  }
+  // Makes the call evictable. Otherwise, requests whose clients have left could pile up.
+  if (!admitted.holdStream(WAITING_REQUEST_BYTES)) admitted.close();
+  void admitted.verifying.then(next);
+}
+
 /** Runs before the body is read, so a rejected request costs almost nothing. @throws ApiError */
 function checkAdmitted({ route, admitted }: Exchange, request: RawExchange["request"]): void {
   if (route !== null && route.access !== "public") checkSupported(request, route.headerNames);
   if (admitted.rejection !== null) throw admitted.rejection;
 }
 
-function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {
-  sockets.add(socket);
+function keepWhileOpen(sockets: Map<Socket, number>, socket: Socket): void {
+  sockets.set(socket, performance.now());
   socket.once("close", () => sockets.delete(socket));
 }

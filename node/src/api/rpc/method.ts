@@ -99,13 +99,16 @@ function toRules({ holds, ...declared }: Declaration) {
 /** Methods by their gRPC path, `/package.Service/Method`. */
 export type Methods = Readonly<Record<string, Method>>;
 
-/** Two for each of 40,000 operations, which is more than any settings allow. */
-const PARTS_MAX = 80_001;
+/**
+ * The maximum number of messages and list items in a request. A transaction may have two for
+ * each of 40,000 operations, which is more than any settings allow.
+ */
+const PARTS_MAX = { values: 80_001, keys: 64, credentials: 64 } as const;
 
 /** @throws GrpcError for bytes that aren't such a message */
-function decode<T>(codec: Message<T>, bytes: Uint8Array): T {
+function decode<T>(codec: Message<T>, bytes: Uint8Array, { holds }: Declaration): T {
   try {
-    return codec.decode(bytes, PARTS_MAX);
+    return codec.decode(bytes, PARTS_MAX[holds]);
   } catch {
     const detail = "kvcluster: the request is too long, or isn't a message of this method";
     throw new GrpcError(statusCodes.invalidArgument, detail);
@@ -156,7 +159,7 @@ export function unary<Request, Response extends object>(
       if (bytes === null) {
         throw new GrpcError(statusCodes.invalidArgument, "kvcluster: the call has no message");
       }
-      const request = decode(codecs[0], bytes);
+      const request = decode(codecs[0], bytes, declaration);
       const message = await respond(request, call);
       const isEncoded = message instanceof Uint8Array;
       if (!isEncoded && isSendable(message)) return await message.send(messages);
@@ -187,7 +190,7 @@ export function streaming<Request, Response>(
     streams,
     serve: (messages, call) =>
       serve(
-        decodeAll(codecs[0], messages, call),
+        decodeAll((bytes) => decode(codecs[0], bytes, declaration), messages, call),
         (response) => sendNext(codecs[1].encode(response), call),
         call,
       ),
@@ -206,14 +209,16 @@ async function sendNext(message: Uint8Array, { admitted, client }: Call): Promis
   if (heldBytes > 0) admitted.releaseResponse(heldBytes);
 }
 
-async function* decodeAll<T>(codec: Message<T>, messages: Messages, call: Call): AsyncGenerator<T> {
+async function* decodeAll<T>(
+  decodeOne: (bytes: Uint8Array) => T,
+  messages: Messages,
+  call: Call,
+): AsyncGenerator<T> {
   for (;;) {
     const bytes = await messages.read();
     if (bytes === null) return;
     // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
     // Through the scheduler, because one read from a socket can hold thousands of messages.
-    yield await call.service.scheduler.streamRequests.run(() =>
-      decode(codec, new Uint8Array(bytes)),
-    );
+    yield await call.service.scheduler.streamRequests.run(() => decodeOne(new Uint8Array(bytes)));
   }
 }

@@ -60,6 +60,16 @@ function findHeaderProblem(header: JsonObject): string | null {
   return null;
 }
 
+/** Parsing a token of this length takes about as long as the rest of a request. */
+const SHORT_TOKEN_CHARS = 512;
+
+/** Whether the token is long, or its header names an algorithm other than HMAC. */
+export function isCostlyToken(token: string): boolean {
+  if (token.length > SHORT_TOKEN_CHARS) return true;
+  const algorithm = parseObject(token.slice(0, token.indexOf(".")))?.["alg"];
+  return typeof algorithm === "string" && !algorithm.startsWith("HS");
+}
+
 /** Parses `token`, which is at most `charsMax` long; nothing is verified yet. */
 export function parseCompactToken(token: string, charsMax: number): CompactToken | AuthFailure {
   if (token.length > charsMax) {

@@ -17,7 +17,7 @@ import { findCredential } from "../users/credentials.ts";
 import { loginKey, readLogin } from "../users/login-tokens.ts";
 import { type Login, Renewals } from "../users/renewals.ts";
 import { type ClaimLimits, checkClaims, checkWindow, type ValidityWindow } from "./claims.ts";
-import { type CompactToken, type JsonObject, parseCompactToken } from "./jws.ts";
+import { type CompactToken, isCostlyToken, type JsonObject, parseCompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 import { verifySignature } from "./signature.ts";
 import { createTokenCache } from "./token-cache.ts";
@@ -59,6 +59,8 @@ export interface VerifierCounters {
 
 export interface Verifier {
   verify(authorization: string | undefined, nowMs: number): VerifiedIdentity | AuthFailure;
+  /** Whether the token isn't cached, and is long or has a public-key signature. */
+  isCostly(authorization: string | undefined, nowMs: number): boolean;
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Returns a user's identity under the current rules, and renews even an expired token. */
   resume(identity: VerifiedIdentity, nowMs: number): VerifiedIdentity | AuthFailure;
@@ -210,6 +212,13 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
 
   return {
     verify,
+    isCostly: (authorization = "", nowMs) => {
+      const token = readBearer(authorization);
+      if (typeof token !== "string" || token.length > limits.tokenCharsMax) return false;
+      // The cache returns an expired token one last time.
+      const known = memory.recall(authorization, token, nowMs);
+      return nowMs >= (known?.notAfterMs ?? nowMs) && isCostlyToken(token);
+    },
     identify: ({ commonName, ...window }, nowMs) => {
       const identity: VerifiedIdentity = {
         type: "identity",

@@ -95,6 +95,9 @@ export interface RangePage {
   readonly age: StateAge | null;
 }
 
+/** Memory of a batch's operation while it waits, beside its key and value. */
+const OPERATION_BYTES = 256;
+
 export interface KeysPorts extends ReadPorts {
   readonly writer: IdempotentWriter;
   readonly leases: Leases;
@@ -149,8 +152,16 @@ export class Keys {
     const replica = this.#gate.authorize(caller, permissionsFor(write), span);
     const proposal = !isAtomic && this.#gate.isSharded ? { ...write, isSplit: true } : write;
     const leases = leasesOf(write);
-    const repeated = leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
-    return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, proposal)));
+    const { uploads } = this.#reads.memory;
+    const operationsBytes = write.type === "batch" ? write.operations.length * OPERATION_BYTES : 0;
+    if (operationsBytes > 0) uploads.reserve(caller.identity, operationsBytes);
+    try {
+      const repeated =
+        leases.length === 0 ? null : await this.#checkLeases(caller, replica, leases);
+      return this.#toResult(write, repeated ?? (await this.#propose(caller, replica, proposal)));
+    } finally {
+      uploads.release(caller.identity, operationsBytes);
+    }
   }
 
   /**

@@ -80,6 +80,27 @@ export function checkTransaction(transaction: ClientTransaction, limits: LimitsC
   return parts;
 }
 
+/** How many of the ranges that a writing transaction compares may contain the same key. */
+export const OVERLAPS_MAX = 4;
+
+/**
+ * Each member scans the compared ranges while all other writes wait. The state machine counts the
+ * keys that it finds, but it can't count deleted ones, whose number differs between members.
+ * @throws ApiError RANGE_TOO_LARGE if more than `OVERLAPS_MAX` ranges overlap
+ */
+export function checkOverlaps(transaction: ClientTransaction): void {
+  const ranges = allComparisons(transaction)
+    .flatMap(({ range }) => (range.end === null || isEmptySpan(range) ? [] : range))
+    .sort((one, other) => Buffer.compare(one.start, other.start));
+  let open: readonly KeyRange[] = [];
+  for (const range of ranges) {
+    open = [...open.filter((earlier) => !endsBefore(earlier, range.start)), range];
+    if (open.length <= OVERLAPS_MAX) continue;
+    const limit = `at most ${OVERLAPS_MAX} ranges that contain the same key`;
+    throw new ApiError("RANGE_TOO_LARGE", `a transaction that writes can compare ${limit}`);
+  }
+}
+
 /** @throws ApiError BATCH_TOO_LARGE */
 function countParts({ comparisons, success, failure }: ClientTransaction, depth: number): number {
   if (depth > TRANSACTION_DEPTH_MAX) {

@@ -519,3 +519,48 @@ test("a transaction's ranges share one limit, and a rejected one changes nothing
   const success = [remove(one("a/2")), remove(under("a")), remove(under("a")), remove(one("b/1"))];
   assert.deepEqual((await store.run({ success })).results.map(shown), [1, 1, 0, 1]);
 });
+
+test("a transaction that writes can compare many ranges, but few that overlap", async () => {
+  await using store = await open();
+  const isEmpty = (prefix: string): Comparison => ({
+    ...version("", "=", 0),
+    range: under(prefix),
+  });
+  const success = [put("z", "1")];
+  const apart = Array.from({ length: 100 }, (_, at) => isEmpty(`${at % 25}`));
+  assert.ok((await store.run({ comparisons: apart, success })).succeeded);
+  const comparisons = [...apart, isEmpty("7/inner")];
+  await assert.rejects(store.run({ comparisons, success }), { code: "RANGE_TOO_LARGE" });
+  assert.ok((await store.run({ comparisons, success: [read(one("z"))] })).succeeded);
+});
+
+test("the parts of transactions and batches count against the memory budget", async () => {
+  await using store = await open();
+  const { keys, memory } = store.service;
+  const names = Array.from({ length: 20 }, (_, at) => `${at}`);
+  const operations = names.map((name) => ({ type: "delete", key: bytes(name) }) as const);
+  for (const start of [
+    () => store.run({ success: names.map((name) => put(name, "")) }),
+    () => keys.write(store.caller, { type: "batch", operations }),
+  ]) {
+    const running = start();
+    assert.ok(memory.uploads.bytes >= 20 * 256);
+    await running;
+    assert.equal(memory.uploads.bytes, 0);
+  }
+});
+
+test("a value that a put keeps counts against the memory budget until it's written", async (t) => {
+  await using store = await open();
+  await store.run({ success: [put("a", "x".repeat(100_000))] });
+  const { memory } = store.api.node;
+  const propose = memory.propose.bind(memory);
+  let heldBytes = 0;
+  t.mock.method(memory, "propose", (...args: Parameters<typeof propose>) => {
+    heldBytes = store.service.memory.uploads.bytes;
+    return propose(...args);
+  });
+  await store.run({ success: [{ ...put("a", ""), keepsValue: true } as TransactionOperation] });
+  assert.ok(heldBytes > 100_000);
+  assert.equal(store.service.memory.uploads.bytes, 0);
+});

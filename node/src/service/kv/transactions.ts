@@ -16,6 +16,7 @@ import {
   type Command,
   type CommandResult,
   type ComparedValues,
+  commandBytes,
   type DeleteOperation,
   isRetriedByProposer,
   type Revision,
@@ -40,7 +41,9 @@ import { rangeLimitsOf } from "./sizes.ts";
 import {
   type ClientOperation,
   type ClientTransaction,
+  checkOverlaps,
   checkTransaction,
+  OVERLAPS_MAX,
   permissionsForTransaction,
   type ValueComparison,
 } from "./transaction-request.ts";
@@ -157,7 +160,7 @@ const BACKOFF_MS_MAX = 50;
 /** Memory of a comparison or an operation while it runs. It can be far smaller on the wire. */
 const PART_BYTES = 1024;
 /** Up to this many parts are bounded by the number of requests alone. */
-const UNRESERVED_PARTS_MAX = 512;
+const UNRESERVED_PARTS_MAX = 8;
 /** Deleted keys whose space a transaction can reuse under a quota. */
 const FREED_KEYS_MAX = 10_000;
 
@@ -220,6 +223,8 @@ export class Transactions {
     const { limits, memory } = this.#ports;
     const parts = checkTransaction(request, limits);
     const permissions = permissionsForTransaction(request);
+    const writes = permissions.some(({ verb }) => verb === "write");
+    if (writes && parts > OVERLAPS_MAX) checkOverlaps(request);
     if (permissions.length === 0 && responder.collects)
       throw new ApiError("INVALID_BODY", "the transaction names no key");
     const replica =
@@ -230,8 +235,7 @@ export class Transactions {
     const partsBytes = parts > UNRESERVED_PARTS_MAX ? parts * PART_BYTES : 0;
     if (partsBytes > 0) memory.uploads.reserve(caller.identity, partsBytes);
     try {
-      if (permissions.some(({ verb }) => verb === "write"))
-        return await this.#write(call, request, responder);
+      if (writes) return await this.#write(call, request, responder);
       await replica.catchUp({ revision: null, stale: request.stale ?? null }, caller.deadlineMs);
       return await this.#evaluate(call, null, async (evaluation, collector) => {
         const outcome = await evaluation.resultsOf(await evaluation.pathOf(request), null);
@@ -349,7 +353,7 @@ export class Transactions {
         this.#plan(call, { evaluation, collector }, isCurrent),
       );
       if (plan.type !== "propose") return plan;
-      const proposed = await this.#ports.writer.propose(call.replica, timed(call), plan.command);
+      const proposed = await this.#propose(call, plan.command);
       const { result } = proposed;
       if (result.type !== "failed" || !isRetriedByProposer(result.code)) return proposed;
       // The first retry is immediate: it usually finds that the comparison no longer holds.
@@ -359,6 +363,19 @@ export class Transactions {
       const why = `other writes changed the compared values ${conflicts + 1} times in a row`;
       const remedy = "nothing was changed; compare modRevision instead";
       throw new ApiError("DEADLINE_EXCEEDED", `${why}; ${remedy}`);
+    }
+  }
+
+  /** A command has copies of the values that its puts keep, so it can be far above its request. */
+  async #propose(call: Write, command: Proposal): Promise<Proposed> {
+    const { memory, writer } = this.#ports;
+    const { identity } = call.caller;
+    const bytes = allPuts(call.request).some((put) => put.keepsValue) ? commandBytes(command) : 0;
+    if (bytes > 0) memory.uploads.reserve(identity, bytes);
+    try {
+      return await writer.propose(call.replica, timed(call), command);
+    } finally {
+      memory.uploads.release(identity, bytes);
     }
   }
 

@@ -215,7 +215,7 @@ export class MemoryKind {
     return pool.tryAdd(pool.accountOf(client), bytes, heldBytes);
   }
 
-  /** Reserves memory even if none is free. The caller lets only one request at a time do this. */
+  /** Reserves memory even if none is free. The caller must bound the excess. */
   overdraw(client: MemoryClient, bytes: number): void {
     const pool = this.#poolOf(client);
     pool.add(pool.accountOf(client), bytes);

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QUEUE_GUARANTEED_MS, QUEUE_MS_MAX, Scheduler, TIME_SLICE_MS } from "./scheduler.ts";
+import {
+  onBehalfOf,
+  QUEUE_GUARANTEED_MS,
+  QUEUE_MS_MAX,
+  Scheduler,
+  TIME_SLICE_MS,
+} from "./scheduler.ts";
 
 /** A scheduler on a simulated clock. `work` takes time and returns the event loop's iteration. */
 function setUp() {
@@ -53,6 +59,17 @@ test("a read waits for one step of each large batch", async () => {
   assert.equal(await scheduler.reads.run(() => clock.nowMs), 3);
   await Promise.all(batches);
   assert.equal(clock.nowMs, 3 * items.length);
+});
+
+test("a client's task waits for one task of a client that has queued many", async () => {
+  const { scheduler, clock, work } = setUp();
+  const twoSteps = async (): Promise<void> => {
+    for (const ms of [QUEUE_MS_MAX, QUEUE_MS_MAX]) await scheduler.reads.run(() => work(ms));
+  };
+  const flood = onBehalfOf({}, () => Promise.all(Array.from({ length: 20 }, twoSteps)));
+  await onBehalfOf({}, twoSteps);
+  assert.equal(clock.nowMs, 5 * QUEUE_MS_MAX);
+  await flood;
 });
 
 test("busy queues share one time slice equally", async () => {

@@ -5,7 +5,25 @@
  *
  * So all of it gets one time slice per iteration, and the rest waits for the next slice. Each kind
  * of work has its own queue with a guaranteed part of the slice, so no kind can starve another.
+ * Within a queue, clients take turns.
  */
+import { AsyncLocalStorage } from "node:async_hooks";
+
+/** Any object that stands for one client. null: work that serves many clients, or none. */
+export type TaskOwner = object | null;
+
+/** Tasks are queued far below the API, also by other shards' code, so no parameter carries this. */
+const owners = new AsyncLocalStorage<TaskOwner>();
+
+/** Runs `work`. The tasks that it queues, also asynchronously, wait for this owner's turn. */
+export function onBehalfOf<T>(owner: TaskOwner, work: () => T): T {
+  return owners.run(owner, work);
+}
+
+/** The owner that `onBehalfOf` has set for the running code. */
+export function currentOwner(): TaskOwner {
+  return owners.getStore() ?? null;
+}
 
 /** For all queues together. Heartbeats are due every 100 ms, and a task can overrun the slice. */
 export const TIME_SLICE_MS = 20;
@@ -30,16 +48,20 @@ interface TimeSlice {
   readonly requestNext: () => void;
 }
 
-/** The tasks of one kind of work. They run in order. */
+/** The tasks of one kind of work. Owners are served round-robin, and their tasks in order. */
 export class TaskQueue {
   /** Of the current slice. Only the scheduler resets it. */
   spentMs = 0;
-  /** Only the scheduler takes tasks from it. */
-  readonly waiting: (() => void)[] = [];
+  /** The first owner is served next. */
+  readonly #waiting = new Map<TaskOwner, (() => void)[]>();
   readonly #slice: TimeSlice;
 
   constructor(slice: TimeSlice) {
     this.#slice = slice;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0;
   }
 
   /** Whether this queue may do more work in the current slice. */
@@ -59,7 +81,7 @@ export class TaskQueue {
           reject(error);
         }
       };
-      if (this.waiting.length === 0 && this.hasTime) begin();
+      if (this.isEmpty && this.hasTime) begin();
       else this.defer(begin);
     });
   }
@@ -82,8 +104,20 @@ export class TaskQueue {
 
   /** Runs a task in a later slice. It must not throw, and reports its own time with `charge`. */
   defer(task: () => void): void {
-    this.waiting.push(task);
+    const owner = currentOwner();
+    const tasks = this.#waiting.get(owner) ?? [];
+    tasks.push(task);
+    this.#waiting.set(owner, tasks);
     this.#slice.requestNext();
+  }
+
+  /** Only the scheduler calls this. */
+  runNext(): void {
+    const [[owner, tasks] = [null, []]] = this.#waiting;
+    const task = tasks.shift();
+    this.#waiting.delete(owner);
+    if (tasks.length > 0) this.#waiting.set(owner, tasks);
+    if (task !== undefined) onBehalfOf(owner, task);
   }
 
   /** Counts work against the current slice. */
@@ -143,15 +177,15 @@ export class Scheduler {
     this.#isNextRequested = false;
     this.#slice.spentMs = 0;
     for (const queue of this.#queues) queue.spentMs = 0;
-    for (let queue = this.#next(); queue !== null; queue = this.#next()) queue.waiting.shift()?.();
-    if (this.#queues.some(({ waiting }) => waiting.length > 0)) this.#requestNext();
+    for (let queue = this.#next(); queue !== null; queue = this.#next()) queue.runNext();
+    if (this.#queues.some(({ isEmpty }) => !isEmpty)) this.#requestNext();
   }
 
   /** Of the queues that can run a task, the one that has had the least time. */
   #next(): TaskQueue | null {
     let next: TaskQueue | null = null;
     for (const queue of this.#queues) {
-      if (queue.waiting.length === 0 || !queue.hasTime) continue;
+      if (queue.isEmpty || !queue.hasTime) continue;
       if (next === null || queue.spentMs < next.spentMs) next = queue;
     }
     return next;

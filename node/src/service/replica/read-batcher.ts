@@ -1,14 +1,15 @@
 /**
  * Batches linearizable gets: those that arrive in one iteration of the event loop share one read
- * barrier and one call to the storage engine. A get never joins a barrier that was requested before
- * it arrived.
+ * barrier, and each client's one call to the storage engine. A get never joins a barrier that was
+ * requested before it arrived.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { CurrentRecord, CurrentRecords, ReplicaService } from "../../replica/index.ts";
-import type { TaskQueue } from "../limits/scheduler.ts";
+import { currentOwner, onBehalfOf, type TaskOwner, type TaskQueue } from "../limits/scheduler.ts";
 
 interface Waiter {
   readonly key: Uint8Array;
+  readonly owner: TaskOwner;
   readonly resolve: (response: CurrentRecord) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -66,7 +67,7 @@ export class ReadBatcher {
   /** @throws ReplicaError as readBarrier */
   get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
     return new Promise((resolve, reject) => {
-      const waiter = { key, resolve, reject };
+      const waiter = { key, owner: currentOwner(), resolve, reject };
       this.#noteArrival();
       const batch = this.#pending.find((one) => stepOf(one.deadlineMs) === stepOf(deadlineMs));
       if (batch !== undefined) {
@@ -116,6 +117,15 @@ export class ReadBatcher {
     } finally {
       this.#waiting -= waiters.length;
     }
+    // Otherwise one client's large values would hold up the gets of another.
+    const byOwner = Map.groupBy(waiters, ({ owner }) => owner);
+    await Promise.all(
+      Array.from(byOwner, ([owner, own]) => onBehalfOf(owner, () => this.#read(own))),
+    );
+  }
+
+  async #read(waiters: readonly Waiter[]): Promise<void> {
+    const replica = this.#replica;
     let from = 0;
     while (from < waiters.length) {
       const part = waiters.slice(from, from + this.#keysMax);

@@ -11,14 +11,19 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import type { EventPosition } from "../../kv/index.ts";
 import { ReplicaError } from "../../replica/index.ts";
 import { ApiError } from "../api-error.ts";
-import type { TaskQueue } from "../limits/scheduler.ts";
+import { onBehalfOf, type TaskQueue } from "../limits/scheduler.ts";
 import type { Change } from "./changes.ts";
 import type { Match, Watch, WatchPage } from "./cursor.ts";
-import { type History, isBefore, RECENT_MAX, type Step, startOf } from "./history.ts";
+import { CHANGE_BYTES, type History, isBefore, RECENT_MAX, type Step, startOf } from "./history.ts";
 import { RangeIndex, WatchedRange } from "./range-index.ts";
+import { SortedChanges } from "./sorted-changes.ts";
 
 /** Watches that a loop updates in one turn of the event loop. Each may start its stream's work. */
 const WATCHES_PER_TURN = 512;
+/** Passing over this many watches takes about as long as waking one. */
+const VISITS_PER_WAKE = 16;
+/** The heap of the changes that are matched at once. */
+const BATCH_BYTES_MAX = 2 * 2 ** 20;
 /** A page ends after this many changes if it can. A client that doesn't read holds one page. */
 const PAGE_CHANGES = 256;
 /** For fewer deletes, it's cheaper to get each previous value by itself. */
@@ -27,6 +32,8 @@ const READ_AHEAD_CHANGES_MIN = 32;
 const SHARD_RETRY_MS = 100;
 
 type Range = WatchedRange<Watch>;
+/** Whether revisions are read for the first time, or again for a sweep. */
+type Age = "new" | "old";
 
 /** The ranges that have events in some whole revisions. */
 interface Scan {
@@ -55,6 +62,8 @@ export class Dispatcher {
   #sweeping = new Set<Watch>();
   #isDispatching = false;
   #isSweeping = false;
+  /** The number of ranges that had events in the last batch. */
+  #matchedRanges = 0;
 
   constructor(ports: DispatcherPorts) {
     this.#ports = ports;
@@ -97,7 +106,7 @@ export class Dispatcher {
     if (this.ranges.isEmpty) this.#advanceTo(this.applied);
     if (this.#isDispatching || this.dispatched >= this.applied) return;
     this.#isDispatching = true;
-    setImmediate(() => this.#dispatch().catch(this.#ports.fail));
+    setImmediate(() => onBehalfOf(null, () => this.#dispatch()).catch(this.#ports.fail));
   }
 
   /**
@@ -168,7 +177,7 @@ export class Dispatcher {
     this.#waiting.add(watch);
     if (this.#isSweeping) return;
     this.#isSweeping = true;
-    setImmediate(() => this.#sweepAll().catch(this.#ports.fail));
+    setImmediate(() => onBehalfOf(null, () => this.#sweepAll()).catch(this.#ports.fail));
   }
 
   #advanceTo(revision: number): void {
@@ -180,9 +189,9 @@ export class Dispatcher {
     try {
       while (this.dispatched < this.applied) {
         const scan = await this.#scan(this.dispatched + 1, "new");
-        await forEachMatch(scan, (watch, match) => {
+        await wakeMatching(scan, (watch, match) => {
           watch.lastMatch = Math.max(watch.lastMatch, match.last);
-          if (watch.state === "synced") wake(watch, match);
+          return watch.state === "synced";
         });
         this.#advanceTo(scan.upTo);
       }
@@ -208,9 +217,7 @@ export class Dispatcher {
     for (const watch of watches) from = Math.min(from, watch.from);
     for (const end = this.#scanned; from <= end && watches.size > 0; ) {
       const scan = await this.#scan(from, "old");
-      await forEachMatch(scan, (watch, match) => {
-        if (watches.delete(watch)) wake(watch, match);
-      });
+      await wakeMatching(scan, (watch) => watches.delete(watch));
       from = scan.upTo + 1;
     }
     for (const watch of watches) {
@@ -221,18 +228,15 @@ export class Dispatcher {
     }
   }
 
-  /** Matches one step against the index, or all steps of a long revision. */
-  async #scan(from: number, age: "new" | "old"): Promise<Scan> {
-    const { history } = this.#ports;
+  /** Matches a batch of whole revisions against the index, or all of one long revision. */
+  async #scan(from: number, age: Age): Promise<Scan> {
     const matches = new Map<Range, Match>();
     let at = startOf(from);
     try {
       do {
-        const step = await (age === "new" ? history.readNew(at) : history.read(at));
-        const { revision, sub } = step.next;
-        if (age === "new") this.#scanned = Math.max(this.#scanned, revision - (sub > 0 ? 0 : 1));
-        await this.#match(step, at, matches);
-        at = step.next;
+        const batch = await this.#readBatch(at, age);
+        await this.#match(batch, matches);
+        at = batch.next;
       } while (at.sub > 0);
       return { matches, upTo: at.revision - 1 };
     } catch (error) {
@@ -250,33 +254,67 @@ export class Dispatcher {
     }
   }
 
-  async #match(step: Step, from: EventPosition, matches: Map<Range, Match>): Promise<void> {
-    const isLong = from.sub > 0 || step.next.sub > 0;
-    await this.#ports.tasks.map(step.list, (change) => {
-      if (isBefore(change, from)) return;
-      const { revision, sub } = change;
-      for (const range of this.ranges.matching(change)) {
-        let match = matches.get(range);
-        if (match === undefined) {
-          match = { first: revision, last: revision, firstSub: sub, lastSub: sub, isLong };
-          matches.set(range, match);
-        }
-        match.last = revision;
-        match.lastSub = sub;
-      }
+  /**
+   * Reads at least one step. Matching costs time for each range that has an event, so with many
+   * such ranges it reads more. Otherwise overlapping watches could make the loop fall behind.
+   */
+  async #readBatch(from: EventPosition, age: Age): Promise<Step> {
+    const { history } = this.#ports;
+    let [list, next, bytes]: [readonly Change[], EventPosition, number] = [[], from, 0];
+    for (;;) {
+      const step = await (age === "new" ? history.readNew(next) : history.read(next));
+      const { revision, sub } = step.next;
+      // A long revision has a scan of its own.
+      if (next !== from && next.sub === 0 && sub > 0) break;
+      if (age === "new") this.#scanned = Math.max(this.#scanned, revision - (sub > 0 ? 0 : 1));
+      const isWhole = next.sub === 0 && sub === 0;
+      const changes = step.list.filter((change) => !isBefore(change, next));
+      for (const { order } of changes) bytes += CHANGE_BYTES + order.length;
+      [list, next] = [list.concat(changes), step.next];
+      const hasMore = isWhole
+        ? revision <= (age === "new" ? this.applied : this.#scanned)
+        : sub > 0;
+      const isEnough = list.length >= this.#matchedRanges || bytes >= BATCH_BYTES_MAX;
+      if (!hasMore || isEnough || changes.length === 0) break;
+    }
+    return { from, next, list };
+  }
+
+  async #match({ from, next, list }: Step, matches: Map<Range, Match>): Promise<void> {
+    const { tasks } = this.#ports;
+    const isLong = from.sub > 0 || next.sub > 0;
+    const [sorted, ranges] = await tasks.run(() => {
+      const sorted = new SortedChanges(list);
+      return [sorted, this.ranges.containing(sorted.keys)] as const;
+    });
+    this.#matchedRanges = ranges.length;
+    await tasks.map(ranges, (range) => {
+      const [first, last] = sorted.matching(range) ?? [];
+      if (first === undefined || last === undefined) return;
+      const known = matches.get(range);
+      matches.set(range, {
+        first: first.revision,
+        last: last.revision,
+        firstSub: known?.firstSub ?? first.sub,
+        lastSub: last.sub,
+        isLong,
+      });
     });
   }
 }
 
-/** Visits the watches whose cursors aren't past their range's events. */
-async function forEachMatch(scan: Scan, visit: (watch: Watch, match: Match) => void) {
-  let count = 0;
+/** Visits the watches whose cursors aren't past their range's events, and wakes the chosen ones. */
+async function wakeMatching(scan: Scan, choose: (watch: Watch, match: Match) => boolean) {
+  let work = 0;
   for (const [range, match] of scan.matches) {
     // A copy, because a watch that closes meanwhile moves another one.
     for (const watch of range.members.slice()) {
-      if (watch.range === range && watch.from <= match.last) visit(watch, match);
-      count += 1;
-      if (count % WATCHES_PER_TURN === 0) await nextTurn();
+      const isChosen = watch.range === range && watch.from <= match.last && choose(watch, match);
+      if (isChosen) wake(watch, match);
+      work += isChosen ? 1 : 1 / VISITS_PER_WAKE;
+      if (work < WATCHES_PER_TURN) continue;
+      work = 0;
+      await nextTurn();
     }
   }
 }

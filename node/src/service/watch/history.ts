@@ -1,6 +1,7 @@
 /** Reads the history for all watches of a node, in steps of bounded size that they share. */
 import { LRUCache } from "lru-cache";
 import { type EventPosition, type Revision, toRevision } from "../../kv/index.ts";
+import { onBehalfOf } from "../limits/scheduler.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { Change, type ChangePorts, compacted } from "./changes.ts";
 
@@ -13,7 +14,7 @@ const JOINED_MAX = 64;
 /** Older steps in memory. Each read searches all of them. */
 const OLDER_STEPS_MAX = 256;
 /** The heap of a change without its key. */
-const CHANGE_BYTES = 128;
+export const CHANGE_BYTES = 128;
 
 /** Consecutive changes: either whole revisions, or a part of one long revision. */
 export interface Step {
@@ -69,7 +70,11 @@ export class History {
       return step;
     };
     const cached = this.#findRecent(at.revision) ?? this.#findOlder(at);
-    return cached ?? (await this.#reads.run(null, Number.POSITIVE_INFINITY, load));
+    // All watches wait for this read, so it must not wait for one client's turn.
+    return (
+      cached ??
+      (await onBehalfOf(null, () => this.#reads.run(null, Number.POSITIVE_INFINITY, load)))
+    );
   }
 
   /** Whether a revision is among the latest ones, which are in memory. */

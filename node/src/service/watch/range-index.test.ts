@@ -5,8 +5,9 @@ import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
 import { toOrder } from "./changes.ts";
 import { RangeIndex, WatchedRange } from "./range-index.ts";
+import { SortedChanges } from "./sorted-changes.ts";
 
-test("the index finds the same ranges as a linear search, while ranges come and go", () => {
+test("the index finds the same first and last events as a linear search", () => {
   const draw = drawFrom(seededRandom(seed));
   const key = () => Buffer.from(Array.from({ length: draw(4) }, () => 85 * draw(4)));
   const index = new RangeIndex();
@@ -18,10 +19,19 @@ test("the index finds the same ranges as a linear search, while ranges come and 
     model.add(added);
     const removed = [...model][draw(200)];
     if (removed !== undefined && model.delete(removed)) index.delete(removed);
-    const event = { type: "put", order: toOrder(key()) } as const;
     assert.equal(index.all().length, model.size);
-    const found = index.matching(event);
-    for (const range of model) assert.equal(found.includes(range), range.matches(event));
+    const events = Array.from({ length: draw(12) }, (_, at) => {
+      return { at, type: draw(2) === 0 ? "put" : "delete", order: toOrder(key()) } as const;
+    });
+    const sorted = new SortedChanges(events);
+    const found = index.containing(sorted.keys);
+    for (const range of model) {
+      const matching = events.filter((event) => range.matches(event));
+      assert.deepEqual(
+        (found.includes(range) ? sorted.matching(range) : null)?.map(({ at }) => at).join(),
+        matching.length === 0 ? undefined : `${matching[0]?.at},${matching.at(-1)?.at}`,
+      );
+    }
   }
 });
 
@@ -32,7 +42,17 @@ test("a key is compared with a few of 20,000 unrelated prefixes", (t) => {
       new WatchedRange({ start: Buffer.from(`${n}/`), end: Buffer.from(`${n}0`) }, null),
     );
   }
-  const { mock } = t.mock.method(WatchedRange.prototype, "matches");
-  assert.equal(index.matching({ type: "put", order: "29000/a" }).length, 1);
+  const { mock } = t.mock.method(WatchedRange.prototype, "contains");
+  assert.equal(index.containing(["29000/a"]).length, 1);
   assert.ok(mock.callCount() <= 20, `${mock.callCount()} comparisons`);
+});
+
+test("each of many overlapping ranges is compared with one key, however many it contains", (t) => {
+  const index = new RangeIndex();
+  for (let n = 0; n < 500; n += 1)
+    index.intern(new WatchedRange({ start: Buffer.from("a"), end: Buffer.from(`z${n}`) }, null));
+  const keys = Array.from({ length: 500 }, (_, n) => `b${n}`).sort();
+  const { mock } = t.mock.method(WatchedRange.prototype, "contains");
+  assert.equal(index.containing(keys).length, 500);
+  assert.equal(mock.callCount(), 500);
 });

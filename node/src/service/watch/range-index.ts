@@ -1,5 +1,5 @@
 /**
- * Finds the watches that match a change, in logarithmic time for each match. It's an AVL tree of
+ * Finds the watched ranges that contain keys, in logarithmic time for each. It's an AVL tree of
  * ranges in which each node knows the highest end below it (an interval tree: Cormen et al.,
  * Introduction to Algorithms, §14.3). A range is its own tree node and holds its keys as strings,
  * because the size of these objects decides how many watches fit in memory.
@@ -41,7 +41,10 @@ export class WatchedRange<Member> {
   }
 
   matches({ type, order }: Event): boolean {
-    if (this.only !== null && this.only !== type) return false;
+    return (this.only === null || this.only === type) && this.contains(order);
+  }
+
+  contains(order: string): boolean {
     return this.end === null ? order === this.start : order >= this.start && order < this.end;
   }
 }
@@ -70,9 +73,19 @@ export class RangeIndex<Member> {
     range.right = null;
   }
 
-  matching(event: Event): readonly WatchedRange<Member>[] {
+  /** Returns each range that contains any of the keys, once. They must be in ascending order. */
+  containing(keys: readonly string[]): readonly WatchedRange<Member>[] {
     const found: WatchedRange<Member>[] = [];
-    search(this.#root, event, found);
+    const search = (node: Tree<Member>, from: number): void => {
+      const lowest = keys[from];
+      if (node === null || lowest === undefined || lowest > node.highest) return;
+      search(node.left, from);
+      const at = lowerBound(keys, node.start, from);
+      const key = keys[at];
+      if (key !== undefined && node.contains(key)) found.push(node);
+      search(node.right, at);
+    };
+    search(this.#root, 0);
     return found;
   }
 
@@ -90,12 +103,15 @@ export class RangeIndex<Member> {
   }
 }
 
-function search<M>(tree: Tree<M>, event: Event, found: WatchedRange<M>[]): void {
-  for (let node = tree; node !== null && event.order <= node.highest; node = node.right) {
-    search(node.left, event, found);
-    if (event.order < node.start) return;
-    if (node.matches(event)) found.push(node);
+/** Returns the index of the first of the sorted keys, from `from` on, that isn't below `key`. */
+export function lowerBound(keys: readonly string[], key: string, from: number): number {
+  let [low, high] = [from, keys.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((keys[middle] ?? key) < key) low = middle + 1;
+    else high = middle;
   }
+  return low;
 }
 
 function compare<M>(a: WatchedRange<M>, b: WatchedRange<M>): number {

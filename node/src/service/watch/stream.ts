@@ -10,7 +10,7 @@
  */
 import type { Caller } from "../gate.ts";
 import type { MemoryClient } from "../limits/memory-budget.ts";
-import type { TaskQueue } from "../limits/scheduler.ts";
+import { currentOwner, onBehalfOf, type TaskQueue } from "../limits/scheduler.ts";
 import type { WatchBuffers } from "../limits/watch-buffers.ts";
 import type { Change } from "./changes.ts";
 import { pagesFrom, type Watch, type WatchHub, type WatchPage } from "./cursor.ts";
@@ -97,6 +97,7 @@ type Encoder = WatchEncoder<unknown>;
 export class WatchStream {
   readonly #ports: WatchStreamPorts;
   readonly #client: WatchClient;
+  readonly #owner = currentOwner();
   readonly #watches = new Map<Watch, Encoder>();
   /** The watches in these states. The ready ones are served round-robin, a page at a time. */
   readonly #ready = new Set<Watch>();
@@ -244,7 +245,7 @@ export class WatchStream {
     }
     if (watch.state !== "ready") return;
     this.#ready.add(watch);
-    if (this.#current === null) this.#deliverAll().catch(this.#fail);
+    if (this.#current === null) onBehalfOf(this.#owner, () => this.#deliverAll()).catch(this.#fail);
   };
 
   async #deliverAll(): Promise<void> {

@@ -40,6 +40,8 @@ const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "write", "ad
 export function testConfig(secretFile: string, flags: readonly string[]): Config {
   const pairs = flags.map((flag) => flag.slice(2).split("="));
   const tuned = pairs.filter(([path = ""]) => tuningRules.has(path));
+  const key = { name: "test", algorithm: "HS256", file: secretFile, grants: "trusted" };
+  const keys = JSON.stringify([{ ...key, issuer: ISSUER, audiences: [AUDIENCE] }]);
   return loadConfig({
     tuning: Object.fromEntries(tuned.map(([path, value]) => [path, Number(value)])),
     argv: [
@@ -47,16 +49,7 @@ export function testConfig(secretFile: string, flags: readonly string[]): Config
       "--dataDir=/nowhere",
       "--keyRingFile=/nowhere",
       "--peers.secretFile=/nowhere",
-      `--auth.keys=${JSON.stringify([
-        {
-          name: "test",
-          algorithm: "HS256",
-          file: secretFile,
-          issuer: ISSUER,
-          audiences: [AUDIENCE],
-          grants: "trusted",
-        },
-      ])}`,
+      ...(pairs.some(([path]) => path === "auth.keys") ? [] : [`--auth.keys=${keys}`]),
       ...flags.filter((_, i) => !tuningRules.has(pairs[i]?.[0] ?? "")),
     ],
     env: {},

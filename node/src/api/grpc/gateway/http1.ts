@@ -1,7 +1,7 @@
 /** HTTP/1.1 on the gRPC port: node:http parses it, under the time limits of HTTP/2 connections. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { abortHttp1 } from "../../../tls/index.ts";
+import { abortHttp1, limitParsers } from "../../../tls/index.ts";
 import {
   type ConnectionSetup,
   type RequestHeaders,
@@ -12,8 +12,11 @@ import type { Exchange } from "./exchange.ts";
 
 /** Pipelined requests that can wait for their turn. They aren't charged to the memory budget. */
 export const PIPELINED_MAX = 8;
+/** The headers of all of them together. */
+const PIPELINED_CHARS_MAX = 8192;
 
-interface Http1Setup extends Omit<ConnectionSetup, "handle" | "frameQueue"> {
+interface Http1Setup
+  extends Omit<ConnectionSetup, "handle" | "holdTooLarge" | "unfinished" | "frameQueue"> {
   /** Must not throw. */
   readonly handle: (exchange: Exchange) => StreamListener;
 }
@@ -43,6 +46,8 @@ class Http1Exchange implements Exchange {
 
   constructor(response: ServerResponse, setup: Http1Setup) {
     this.headers = toHeaders(response.req, setup.headerNames);
+    // Only the headers that are kept count against the memory budget.
+    Object.assign(response.req, { headers: {}, rawHeaders: [] });
     this.idleMsMax = setup.stalledMs;
     this.#response = response;
     this.#setup = setup;
@@ -177,7 +182,10 @@ export class Http1Connection {
   }
 
   enqueue(response: ServerResponse): void {
-    if (this.#exchanges.length > PIPELINED_MAX) {
+    const exchange = new Http1Exchange(response, this.#setup);
+    const pipelined = [...this.#exchanges, exchange].slice(1);
+    const text = pipelined.flatMap(({ headers }) => [...headers.values()]).join("");
+    if (pipelined.length > PIPELINED_MAX || text.length > PIPELINED_CHARS_MAX) {
       abortHttp1(this.#socket);
       return;
     }
@@ -185,7 +193,7 @@ export class Http1Connection {
       this.#exchanges.shift();
       this.#startNext();
     });
-    if (this.#exchanges.push(new Http1Exchange(response, this.#setup)) === 1) this.#startNext();
+    if (this.#exchanges.push(exchange) === 1) this.#startNext();
   }
 
   #startNext(): void {
@@ -202,9 +210,11 @@ export class Http1Server {
 
   constructor(headerBytesMax: number) {
     const options = { maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 };
-    this.#server = createServer(options, ({ socket }, response) =>
-      this.#connections.get(socket)?.enqueue(response),
-    );
+    const enqueue = ({ socket }: IncomingMessage, response: ServerResponse): void =>
+      this.#connections.get(socket)?.enqueue(response);
+    // A server may ignore unknown expectations (RFC 9110 §10.1.1).
+    this.#server = createServer(options, enqueue).on("checkExpectation", enqueue);
+    limitParsers(this.#server, "connection");
   }
 
   serve(socket: Socket, setup: Http1Setup): Http1Connection {

@@ -7,6 +7,7 @@
  * passes on may cause a `ConnectionError`. Whatever a single call can cause ends only that call.
  */
 
+import type { UnfinishedHeaders } from "../../../tls/index.ts";
 import type { FrameQueue } from "./frame-queue.ts";
 import {
   ConnectionError,
@@ -100,7 +101,11 @@ export interface ConnectionSetup {
   readonly stalledMs: number;
   /** Must not throw. Returns null to reject the stream, which lets the client try again. */
   readonly handle: (stream: ServerStream) => StreamListener | null;
-  /** Reports a request that was rejected without a call of `handle`. */
+  /** Like `handle`, for a stream whose headers are too large. The connection responds to it. */
+  readonly holdTooLarge: (stream: ServerStream) => StreamListener | null;
+  /** Shared by all connections. */
+  readonly unfinished: UnfinishedHeaders;
+  /** Reports a request that was rejected without a stream. */
   readonly onRejected: (code: "BAD_REQUEST" | "HEADERS_TOO_LARGE" | "OVERLOADED") => void;
 }
 
@@ -283,6 +288,10 @@ export class Connection {
     if (this.#readFrames()) this.#wire.resume();
   };
 
+  readonly #abortIfInBlock = (): void => {
+    if (this.#headers.isInBlock) this.#wire.destroy();
+  };
+
   #take(frame: Frame): void {
     const { type } = frame;
     if (this.#phase === "settings") {
@@ -295,7 +304,8 @@ export class Connection {
       this.#headers.isInBlock
     ) {
       const block = this.#headers.read(frame);
-      if (block !== null) this.#takeHeaders(block);
+      if (block === null) this.#setup.unfinished.add(this.#abortIfInBlock);
+      else this.#takeHeaders(block);
     } else if (type === frameTypes.data) this.#takeData(frame);
     else if (type === frameTypes.windowUpdate) this.#takeWindowUpdate(frame);
     else if (type === frameTypes.reset) this.#takeReset(frame);
@@ -338,17 +348,15 @@ export class Connection {
     const stream = new Stream(streamId, headers, this.#owner);
     this.#streams.set(streamId, stream);
     this.#idleMs = 0;
+    stream.listener = this.#setup[fields === null ? "holdTooLarge" : "handle"](stream);
+    if (stream.listener === null) {
+      this.#reset(streamId, errorCodes.refusedStream);
+      stream.end(noBytes);
+      return;
+    }
     if (fields === null) {
-      this.#setup.onRejected("HEADERS_TOO_LARGE");
       this.#tooLarge ??= tooLargeResponse(this.#setup.headerBytesMax);
       stream.end(this.#tooLarge);
-    } else {
-      stream.listener = this.#setup.handle(stream);
-      if (stream.listener === null) {
-        this.#reset(streamId, errorCodes.refusedStream);
-        stream.end(noBytes);
-        return;
-      }
     }
     if (!this.#streams.has(streamId)) return;
     if (stream.idleMsMax === Number.POSITIVE_INFINITY) this.#addLongLived(streamId);

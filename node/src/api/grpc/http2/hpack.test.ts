@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
 import { Scheduler } from "../../../service/index.ts";
+import { UnfinishedHeaders } from "../../../tls/index.ts";
 import { Connection } from "./connection.ts";
 import { FrameQueue } from "./frame-queue.ts";
 import { encodeHeaders, FIELDS_MAX, HeaderDecoder } from "./hpack.ts";
@@ -78,7 +79,8 @@ test("node:http2 and this server understand each other's headers", async (t) => 
   const server = createServer((socket) => {
     const connection = new Connection(socket, {
       ...{ headerBytesMax: 65_536, prefaceMs: 1, keepAliveMs: 1, stalledMs: 1 },
-      onRejected: () => undefined,
+      ...{ onRejected: () => undefined, holdTooLarge: () => null },
+      unfinished: new UnfinishedHeaders(),
       headerNames: new Set(names),
       frameQueue: new FrameQueue(new Scheduler().frames),
       handle: (stream) => {

@@ -13,6 +13,7 @@ import {
   type CertificateSource,
   contextOf,
   describeCertificateError,
+  limitParsers,
 } from "../../../tls/index.ts";
 
 export interface ListenerSetup {
@@ -89,6 +90,7 @@ export function createListener(setup: ListenerSetup, handler: RequestListener): 
       ? createServer(httpOptions(setup), handler)
       : createTlsServer(setup, certificate, handler);
   server.setTimeout(stalledMs(timeouts));
+  limitParsers(server, readyEvent(server));
   return server;
 }
 

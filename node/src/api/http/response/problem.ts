@@ -11,6 +11,8 @@ import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
 import { ageHeaders } from "../request/parameters.ts";
 import type { PlainResponse, Route } from "../route.ts";
 
+/** A detail can repeat a part of the request, and error responses reserve no memory. */
+const DETAIL_CHARS_MAX = 1024;
 const REALM = 'Bearer realm="kvcluster"';
 
 /** The WWW-Authenticate header for an error code (RFC 6750 §3); null if it needs none. */
@@ -88,7 +90,7 @@ export function problemResponse(
     type: problemType(code),
     title,
     status,
-    detail: error.message,
+    detail: error.message.slice(0, DETAIL_CHARS_MAX),
     code,
     retryable,
     ...(extras.outcome === undefined ? {} : { outcome: extras.outcome }),

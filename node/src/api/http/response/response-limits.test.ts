@@ -31,7 +31,7 @@ interface Connection {
 }
 
 /** The responses of requests sent ahead on one real connection, none of them written yet. */
-async function connectionWith(requests: number): Promise<Connection & Disposable> {
+async function connectionWith(requests: number, path = "/"): Promise<Connection & Disposable> {
   const responses: ServerResponse[] = [];
   const server = createServer((request, response) => {
     responses.push(response);
@@ -43,7 +43,7 @@ async function connectionWith(requests: number): Promise<Connection & Disposable
     server.listen(0, "127.0.0.1", () => {
       const peer = connect((server.address() as AddressInfo).port, "127.0.0.1");
       peer.on("error", () => undefined).resume();
-      peer.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n".repeat(requests));
+      peer.write(`GET ${path} HTTP/1.1\r\nhost: x\r\n\r\n`.repeat(requests));
     });
   });
   const dispose = (): void => {
@@ -65,7 +65,9 @@ test("large responses count until they are read, and small ones always fit", asy
   const limits = new ResponseLimits(GRACE_MS);
   limits.hold(callOf(socket, budget), first, LARGE);
   assert.throws(() => limits.hold(callOf(socket, budget), second, LARGE), overloaded);
-  limits.hold(callOf(socket, budget), second, 65_536);
+  limits.hold(callOf(socket, budget), first, 65_536);
+  limits.hold(callOf(socket, budget), second, 4096);
+  assert.throws(() => limits.hold(callOf(socket, budget), second, 65_536), overloaded);
   assert.equal(budget.responses.bytes, LARGE);
   const taken = closed(first);
   first.end("x".repeat(LARGE));
@@ -92,10 +94,10 @@ test("a connection that closes releases all its memory, once", async () => {
   const budget = budgetOf(64 * LARGE);
   const limits = new ResponseLimits(GRACE_MS);
   for (const response of responses) {
-    limits.admit(socket, response);
+    limits.admit(callOf(socket, budget), response);
     limits.hold(callOf(socket, budget), response, LARGE);
   }
-  assert.equal(budget.responses.bytes, 3 * LARGE);
+  assert.ok(budget.responses.bytes > 3 * LARGE);
   const gone = closed(socket);
   socket.destroy();
   await gone;
@@ -112,10 +114,25 @@ test("requests sent ahead on one connection are limited", async () => {
   using connection = await connectionWith(REQUESTS_AHEAD_MAX + 2);
   const { socket, responses } = connection;
   const limits = new ResponseLimits(GRACE_MS);
-  for (const response of responses.slice(0, -1)) limits.admit(socket, response);
+  const call = callOf(socket, budgetOf(64 * LARGE));
+  for (const response of responses.slice(0, -1)) limits.admit(call, response);
   const last = responses.at(-1);
   assert.ok(last !== undefined);
-  assert.throws(() => limits.admit(socket, last), overloaded);
+  assert.throws(() => limits.admit(call, last), overloaded);
   for (const response of [last, responses[1]]) response?.emit("close");
-  limits.admit(socket, last);
+  limits.admit(call, last);
+});
+
+test("large and pipelined requests count, and one that doesn't fit ends its connection", async () => {
+  using connection = await connectionWith(REQUESTS_AHEAD_MAX, `/${"a".repeat(10_000)}`);
+  const { socket, responses } = connection;
+  const budget = budgetOf(5 * LARGE);
+  const limits = new ResponseLimits(GRACE_MS);
+  const admit = (response: ServerResponse) => limits.admit(callOf(socket, budget), response);
+  admit(responses[0] as ServerResponse);
+  assert.ok(budget.responses.bytes > 10_000);
+  const gone = closed(socket);
+  assert.throws(() => responses.slice(1).map(admit), overloaded);
+  await gone;
+  assert.equal(budget.responses.bytes, 0);
 });

@@ -1,7 +1,8 @@
 /**
  * Bounds the memory of responses that clients don't read. Large responses count against the memory
  * budget and must be read within a time limit, and a connection can pipeline only a few requests.
- * Small responses to requests that aren't pipelined skip all of this: they are the hot path.
+ * A request stays in memory until its response is read, so pipelined and large ones count, too.
+ * Small responses to small requests that aren't pipelined skip all of this: they are the hot path.
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -10,6 +11,10 @@ import { abortHttp1 } from "../../../tls/index.ts";
 
 /** Responses up to this are bounded by the number of connections alone. */
 const SMALL_BYTES = 65_536;
+/** The objects of a request and its response, with a short body. */
+const EXCHANGE_BYTES = 8192;
+/** Memory of a header's name or value, beside its text. */
+const HEADER_STRING_BYTES = 48;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
 /** Further ones, which are rejected. A single read can have thousands. */
@@ -19,6 +24,8 @@ const SLOWEST_BYTES_PER_MS = 64;
 
 /** A response. It closes when its client's connection has taken it, or is gone. */
 interface Closing {
+  /** null while the connection is busy with an earlier response. */
+  readonly socket: Socket | null;
   once(event: "close", listener: () => void): unknown;
 }
 
@@ -27,10 +34,11 @@ interface Requester {
   readonly admitted: Pick<AdmittedCall, "holdResponse" | "releaseResponse">;
 }
 
-/** A large response that its client hasn't read yet. */
+/** Memory that is reserved until a client has read its response. */
 interface Unread {
   readonly admitted: Requester["admitted"];
   readonly bytes: number;
+  timeout?: NodeJS.Timeout;
 }
 
 interface ConnectionState {
@@ -49,12 +57,27 @@ export class ResponseLimits {
   }
 
   /**
-   * Destroys the connection of a client that ignores the rejections.
-   * @throws ApiError OVERLOADED if the connection has too many pipelined requests
+   * Reserves memory for a request's headers. It destroys the connection of a client that ignores
+   * the rejections, and of a pipelined request that doesn't fit, because its rejection would wait.
+   * @throws ApiError OVERLOADED if the connection has too many pipelined requests, or as `hold`
    */
-  admit(socket: Socket, response: ServerResponse): void {
-    // A response has no socket while the connection is busy with an earlier one.
-    if (response.socket !== null) return;
+  admit(requester: Requester, response: ServerResponse): void {
+    const { socket } = requester;
+    const { url = "", rawHeaders } = response.req;
+    const bytes = rawHeaders.reduce(
+      (sum, one) => sum + HEADER_STRING_BYTES + one.length,
+      url.length,
+    );
+    if (response.socket !== null) {
+      if (bytes > EXCHANGE_BYTES) this.#reserve(requester, response, bytes);
+      return;
+    }
+    try {
+      this.#reserve(requester, response, EXCHANGE_BYTES + bytes);
+    } catch (error) {
+      abortHttp1(socket);
+      throw error;
+    }
     const state = this.#stateOf(socket);
     state.pipelined += 1;
     response.once("close", () => {
@@ -71,20 +94,25 @@ export class ResponseLimits {
    * disconnected.
    * @throws ApiError OVERLOADED
    */
-  hold({ socket, admitted }: Requester, response: Closing, bytes: number): void {
-    if (bytes <= SMALL_BYTES || socket.destroyed) return;
+  hold(requester: Requester, response: Closing, bytes: number): void {
+    const { socket } = requester;
+    const smallBytes = response.socket === null ? EXCHANGE_BYTES / 2 : SMALL_BYTES;
+    if (bytes <= smallBytes || socket.destroyed) return;
+    let unreadBytes = bytes;
+    for (const one of this.#stateOf(socket).unread) unreadBytes += one.bytes;
+    const timeoutMs = this.#graceMs + unreadBytes / SLOWEST_BYTES_PER_MS;
+    const unread = this.#reserve(requester, response, bytes);
+    unread.timeout = setTimeout(() => socket.destroy(), timeoutMs).unref();
+  }
+
+  #reserve({ socket, admitted }: Requester, response: Closing, bytes: number): Unread {
+    const unread: Unread = { admitted, bytes };
+    if (socket.destroyed) return unread;
     admitted.holdResponse(bytes);
     const state = this.#stateOf(socket);
-    const unread = { admitted, bytes };
     state.unread.add(unread);
-    let unreadBytes = 0;
-    for (const one of state.unread) unreadBytes += one.bytes;
-    const timeoutMs = this.#graceMs + unreadBytes / SLOWEST_BYTES_PER_MS;
-    const timeout = setTimeout(() => socket.destroy(), timeoutMs).unref();
-    response.once("close", () => {
-      clearTimeout(timeout);
-      this.#release(state, unread);
-    });
+    response.once("close", () => this.#release(state, unread));
+    return unread;
   }
 
   #stateOf(socket: Socket): ConnectionState {
@@ -100,6 +128,7 @@ export class ResponseLimits {
   }
 
   #release(state: ConnectionState, unread: Unread): void {
+    clearTimeout(unread.timeout);
     if (state.unread.delete(unread)) unread.admitted.releaseResponse(unread.bytes);
   }
 }

@@ -1,4 +1,5 @@
 /** A client that can send any bytes to a connection, without a socket between them. */
+
 import { setImmediate as turn } from "node:timers/promises";
 import { Connection, type ConnectionSetup } from "../../../../src/api/grpc/http2/connection.ts";
 import { FrameQueue } from "../../../../src/api/grpc/http2/frame-queue.ts";
@@ -15,6 +16,7 @@ import { encodeHeaders } from "../../../../src/api/grpc/http2/hpack.ts";
 import { encodeSettings } from "../../../../src/api/grpc/http2/settings.ts";
 import type { ServerStream } from "../../../../src/api/grpc/http2/stream.ts";
 import { Scheduler } from "../../../../src/service/index.ts";
+import { UnfinishedHeaders } from "../../../../src/tls/index.ts";
 
 export const requestBlock: Buffer = encodeHeaders({
   ":method": "POST",
@@ -69,6 +71,8 @@ export class RawClient {
     this.connection = new Connection(wire, {
       ...{ headerBytesMax: 16_384, prefaceMs: 10_000, keepAliveMs: 72_000, stalledMs: 30_000 },
       onRejected: () => undefined,
+      holdTooLarge: () => ({ received() {}, ended() {}, drained() {}, closed() {} }),
+      unfinished: new UnfinishedHeaders(),
       headerNames: new Set(),
       frameQueue: new FrameQueue(new Scheduler().frames),
       handle: (stream) => {

@@ -1,0 +1,58 @@
+/**
+ * Bounds the time that a node spends on invalid tokens. Anyone can send one, and verifying a long
+ * one or a public-key signature takes up to milliseconds. Once invalid tokens have used their share
+ * of the time, all such verifications wait here, and addresses are served round-robin.
+ */
+import { addWait, Rate, type Waits } from "./rate.ts";
+
+/** Invalid tokens may take this much of each second, and 10 ms at once. */
+const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
+
+export class VerificationQueue {
+  readonly #spent = new Rate(SHARE.burstMs, () => performance.now());
+  /** By address. The first one is served next. */
+  readonly #waiting = new Map<string, Set<() => void>>();
+  #isServing = false;
+
+  constructor() {
+    this.#spent.perSecond = SHARE.msPerSecond;
+  }
+
+  /** Whether a verification has to `wait`. */
+  get isBusy(): boolean {
+    return this.#isServing || this.#spent.waitMs() > 0;
+  }
+
+  /** Counts the time of a verification that has failed. */
+  charge(ms: number): void {
+    this.#spent.add(ms);
+  }
+
+  /** Resolves when it's the call's turn, or when the call has ended. */
+  wait(address: string, call: Waits): Promise<void> {
+    const queue = this.#waiting.get(address) ?? new Set();
+    this.#waiting.set(address, queue);
+    if (!this.#isServing) setImmediate(this.#serve);
+    this.#isServing = true;
+    return addWait(queue, call, (end) => end);
+  }
+
+  /** Starts one verification in each turn of the event loop, as far as the share allows. */
+  readonly #serve = (): void => {
+    const waitMs = this.#spent.waitMs();
+    if (waitMs > 0) {
+      setTimeout(this.#serve, waitMs);
+      return;
+    }
+    for (const [address, queue] of this.#waiting) {
+      this.#waiting.delete(address);
+      const [start] = queue;
+      if (start === undefined) continue;
+      start();
+      this.#waiting.set(address, queue);
+      setImmediate(this.#serve);
+      return;
+    }
+    this.#isServing = false;
+  };
+}

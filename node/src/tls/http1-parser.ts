@@ -1,0 +1,91 @@
+/** Bounds the work and the memory of node:http's parser, on either client port. */
+import type { IncomingMessage, Server } from "node:http";
+import type { Socket } from "node:net";
+import { UnfinishedHeaders } from "./unfinished-headers.ts";
+
+/** A parse error, in the terms of llhttp's callbacks. */
+const STOP = -1;
+/** A body may always have this many chunks, and one more for each `bytesPerChunk`. */
+const CHUNKS = { free: 64, bytesPerChunk: 256, max: 32_768 } as const;
+/** Further chunks of all requests together. Parsing them takes about a tenth of the second. */
+export const EXTRA_CHUNKS_PER_SECOND = 100_000;
+
+type Callback = (...args: unknown[]) => unknown;
+
+/** Replaces a callback of a socket's parser until Node frees that for another connection. */
+function replaceCallback(
+  socket: Socket,
+  name: "kOnBody" | "kOnHeaders",
+  replace: (original: Callback) => Callback | null,
+): void {
+  const parser: object = Object(Reflect.get(socket, "parser"));
+  const slot: unknown = Reflect.get(parser.constructor, name);
+  if (typeof slot !== "number" || socket.destroyed) return;
+  const original: Callback = Reflect.get(parser, slot);
+  Reflect.set(parser, slot, replace(original.bind(parser)));
+  // After a CONNECT, that happens before the socket closes. It always begins with `remove`.
+  const remove: Callback = Reflect.get(parser, "remove");
+  Reflect.set(parser, "remove", () => {
+    Object.assign(parser, { [slot]: original, remove });
+    return remove.call(parser);
+  });
+}
+
+/**
+ * Destroys the socket, and stops its parser. That would otherwise turn the rest of its last read
+ * into thousands of requests or chunks. Node resets `onIncoming` before it reuses a parser.
+ */
+export function abortHttp1(socket: Socket): void {
+  Reflect.set(Object(Reflect.get(socket, "parser")), "onIncoming", () => STOP);
+  replaceCallback(socket, "kOnBody", () => null);
+  socket.destroy();
+}
+
+/**
+ * Aborts connections that send too many small chunks or leave too many headers unfinished.
+ * @param ready the event after which the server's connections have a parser
+ */
+export function limitParsers(server: Server, ready: "connection" | "secureConnection"): void {
+  const chunks = new ChunkLimit();
+  for (const event of ["request", "checkExpectation"])
+    server.prependListener(event, (request: IncomingMessage) => chunks.apply(request));
+  const unfinished = new UnfinishedHeaders();
+  server.on(ready, (socket: Socket) => {
+    const abortIfUnfinished = (): void => {
+      if (Reflect.get(socket, "parser")?._headers.length > 0) abortHttp1(socket);
+    };
+    // The parser calls this to move each 32 headers to the heap.
+    replaceCallback(socket, "kOnHeaders", (onHeaders) => (...args) => {
+      unfinished.add(abortIfUnfinished);
+      return onHeaders(...args);
+    });
+  });
+}
+
+/** Each chunk of a body costs a callback, even after a rejection, and it can have six bytes. */
+class ChunkLimit {
+  #second = 0;
+  #extraChunks = 0;
+
+  apply(request: IncomingMessage): void {
+    if (request.headers["transfer-encoding"] === undefined) return;
+    const { push, socket } = request;
+    let [chunks, bytes] = [0, 0];
+    request.push = (chunk: Buffer | null): boolean => {
+      chunks += 1;
+      bytes += chunk?.length ?? 0;
+      const allowed = Math.min(CHUNKS.free + bytes / CHUNKS.bytesPerChunk, CHUNKS.max);
+      if (chunks > allowed && !this.#takeExtra()) abortHttp1(socket);
+      return socket.destroyed ? false : push.call(request, chunk);
+    };
+    // node:http would discard an unread body without calling `push`.
+    Reflect.set(request, "_dump", () => request.removeAllListeners("data").resume());
+  }
+
+  #takeExtra(): boolean {
+    const second = Math.floor(performance.now() / 1000);
+    if (second !== this.#second) [this.#second, this.#extraChunks] = [second, 0];
+    this.#extraChunks += 1;
+    return this.#extraChunks <= EXTRA_CHUNKS_PER_SECOND;
+  }
+}

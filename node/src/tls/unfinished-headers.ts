@@ -1,0 +1,20 @@
+/**
+ * Limits how many connections are in the middle of a request with many headers. Those can take
+ * 150 KB of heap before there is a call to charge for them.
+ */
+
+/** An ordinary client finishes its headers before this many other connections begin theirs. */
+export const UNFINISHED_HEADERS_MAX = 128;
+
+export class UnfinishedHeaders {
+  /** Oldest first. */
+  readonly #connections = new Set<() => void>();
+
+  /** @param abort identifies a connection, and ends it if its headers are still unfinished */
+  add(abort: () => void): void {
+    if (this.#connections.add(abort).size <= UNFINISHED_HEADERS_MAX) return;
+    const [oldest = abort] = this.#connections;
+    this.#connections.delete(oldest);
+    oldest();
+  }
+}
