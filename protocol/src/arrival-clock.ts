@@ -58,7 +58,7 @@ export class ArrivalClock {
 
   /**
    * The longest time that a request read at `nowMs` may have waited; 0 when it isn't worth it.
-   * @param connectedMs when its connection was accepted. Only a new one can have been in the backlog.
+   * @param connectedMs when its connection was accepted. Only a new one was in the backlog.
    */
   waitedMs(nowMs: number, connectedMs: number = nowMs): number {
     const oldestMs = this.#beats[0] ?? nowMs;

@@ -108,7 +108,7 @@ export interface HashComparison {
 export type LeaseChange =
   | ({ readonly type: "granted"; readonly lease: bigint } & Pick<
       StoredLease,
-      "ttlMs" | "grantedAt"
+      "ttlMs" | "grantedAt" | "owner"
     >)
   | { readonly type: LeaseEnd; readonly lease: bigint };
 

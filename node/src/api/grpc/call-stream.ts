@@ -21,7 +21,7 @@ function percentEncode(text: string): string {
 
 export interface Intake {
   readonly messageBytesMax: number;
-  /** A message counts from its arrival until the method has the next one, or the call is released. */
+  /** A message counts from its arrival until the next one arrives, or the call is released. */
   readonly admitted: AdmittedCall;
   /** Time limit for receiving a message. */
   readonly bodyMs: number;

@@ -105,7 +105,7 @@ test("each replica learns which leases begin and end", () => {
   const { leases, proposalResults } = state.apply(entries, ORIGIN);
   assert.deepEqual(proposalResults, []);
   assert.deepEqual(leases, [
-    { type: "granted", lease: LEASE, ttlMs: 5000, grantedAt: 1 },
+    { type: "granted", lease: LEASE, ttlMs: 5000, grantedAt: 1, owner: "me" },
     { type: "revoked", lease: LEASE },
   ]);
   assert.deepEqual(state.apply([next(state, put("a", "1"))], ORIGIN).leases, []);

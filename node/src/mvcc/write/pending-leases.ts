@@ -97,7 +97,7 @@ export class PendingLeases {
     if (existing !== undefined) this.#countLease(existing, -1);
     this.#countLease(lease, 1);
     const { ttlMs, grantedAt } = lease;
-    this.#changes.push({ type: "granted", lease: id, ttlMs, grantedAt });
+    this.#changes.push({ type: "granted", lease: id, ttlMs, grantedAt, owner: lease.owner });
     return Buffer.concat([leaseKey(id), encodeLease(lease)]);
   }
 

@@ -8,6 +8,7 @@ import { Lessor } from "./lessor.ts";
 function granted(lease: bigint, ttlMs: number): LeaseChange {
   return {
     type: "granted",
+    owner: "",
     lease,
     ttlMs,
     grantedAt: 9,

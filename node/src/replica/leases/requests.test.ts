@@ -74,7 +74,7 @@ test("a new leader gets what the one before didn't respond, until the deadline",
 
 test("the leader responds to its own requests and those of other nodes", async () => {
   const { requests, sent } = requestsOf("leader");
-  const granted = { type: "granted", lease: 1n, ttlMs: 9000, grantedAt: 1 } as const;
+  const granted = { type: "granted", lease: 1n, ttlMs: 9000, grantedAt: 1, owner: "" } as const;
   requests.applied(appliedUpTo(1));
   requests.applied({ ...appliedUpTo(2), leases: [granted] });
   const renewal = requests.add({ lease: 1n, renews: true }, 1000);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withCreator } from "../../kv/index.ts";
 import { LeaseTimers } from "./timers.ts";
 
 const PAUSE_MS = 1000;
@@ -71,4 +72,14 @@ test("a lease whose end got lost expires again, but not after it has ended", () 
   timers.retry(1n);
   assert.deepEqual(timers.pass(900, 9), []);
   assert.equal(timers.size, 0);
+});
+
+test("a lease expires on time behind another creator's backlog", () => {
+  const timers = new LeaseTimers(0, PAUSE_MS);
+  const [greedy = "", quiet = ""] = ["g", "q"].map((name) => withCreator(name.repeat(12), ""));
+  for (let lease = 1n; lease <= 5000n; lease += 1n)
+    timers.begin(lease, { ttlMs: 100, grantedAt: 1, owner: greedy });
+  timers.begin(0n, { ttlMs: 200, grantedAt: 1, owner: quiet });
+  const expired = new Map(run(timers, 0, 5000));
+  assert.deepEqual([expired.get(0n), expired.size], [200, 5001]);
 });

@@ -3,25 +3,31 @@
  * node runs: a process that was stopped hasn't heard the renewals that clients sent meanwhile, so a
  * pause makes every lease longer. A lease that isn't renewed costs nothing until it's due.
  */
+import { creatorOf } from "../../kv/index.ts";
 
 /** A lease expires at most this much too late. */
 const SLOT_MS = 100;
 
+/** The number of the interval at whose start a lease is checked, or its creator once it's due. */
+type Slot = number | string;
+
 interface Timer {
   readonly ttlMs: number;
   readonly grantedAt: number;
+  readonly creator: string;
   endsAtMs: number;
   /** Its end may be in the log, so it can't be renewed any more. */
   hasExpired: boolean;
   /** The slot in which it's checked next; null while its expiry is being proposed. */
-  slot: number | null;
+  slot: Slot | null;
 }
 
 export class LeaseTimers {
   readonly #pauseMs: number;
   readonly #timers = new Map<bigint, Timer>();
-  /** Leases by the number of the slot at whose start they're checked. */
-  readonly #slots = new Map<number, Set<bigint>>();
+  readonly #slots = new Map<Slot, Set<bigint>>();
+  /** The creators that may have leases that are due. The first one is served next. */
+  readonly #due = new Set<string>();
   /** The first slot that may have leases. */
   #first = 0;
   #elapsedMs = 0;
@@ -62,12 +68,13 @@ export class LeaseTimers {
   /** @param fromMs when its time to live began, as `elapsedMs` counts; by default now */
   begin(
     lease: bigint,
-    { ttlMs, grantedAt }: Pick<Timer, "ttlMs" | "grantedAt">,
+    { ttlMs, grantedAt, owner = "" }: Pick<Timer, "ttlMs" | "grantedAt"> & { owner?: string },
     fromMs: number = this.#elapsedMs,
   ): void {
     this.end(lease);
     const endsAtMs = fromMs + ttlMs;
-    const timer = { ttlMs, grantedAt, endsAtMs, hasExpired: false, slot: null };
+    const creator = creatorOf(owner).creator ?? "";
+    const timer = { ttlMs, grantedAt, creator, endsAtMs, hasExpired: false, slot: null };
     this.#timers.set(lease, timer);
     this.#schedule(lease, timer);
   }
@@ -97,19 +104,34 @@ export class LeaseTimers {
     return Math.min(timer.ttlMs, leftMs);
   }
 
-  /** Lets time pass. @returns leases that expire now; above `max`, others may still be renewed */
+  /**
+   * Lets time pass, and returns up to `max` leases that expire now. Their creators take turns, so
+   * one client's backlog doesn't delay the release of another's lock. The rest can be renewed.
+   */
   pass(nowMs: number, max: number): readonly bigint[] {
     this.advance(nowMs);
-    const expired: bigint[] = [];
-    for (
-      const last = Math.floor(this.#elapsedMs / SLOT_MS);
-      this.#first <= last;
-      this.#first += 1
-    ) {
+    for (; this.#first <= Math.floor(this.#elapsedMs / SLOT_MS); this.#first += 1) {
       for (const lease of this.#slots.get(this.#first) ?? []) {
-        if (expired.length >= max) return expired;
-        if (this.#expire(lease, this.#first)) expired.push(lease);
+        const timer = this.#takeIfDue(lease, this.#first);
+        if (timer === null) continue;
+        this.#add(lease, timer, timer.creator);
+        this.#due.add(timer.creator);
       }
+    }
+    const expired: bigint[] = [];
+    const share = Math.ceil(max / this.#due.size);
+    // The iteration also visits a slot that is added again, for another round.
+    for (const slot of this.#due) {
+      if (expired.length >= max) break;
+      const end = Math.min(max, expired.length + share);
+      for (const lease of this.#slots.get(slot) ?? []) {
+        const timer = this.#takeIfDue(lease, slot);
+        if (timer === null) continue;
+        timer.hasExpired = true;
+        if (expired.push(lease) >= end) break;
+      }
+      this.#due.delete(slot);
+      if (this.#slots.has(slot)) this.#due.add(slot);
     }
     return expired;
   }
@@ -120,24 +142,27 @@ export class LeaseTimers {
     if (timer?.slot === null) this.#schedule(lease, timer);
   }
 
-  #expire(lease: bigint, slot: number): boolean {
+  /** Takes a lease out of its slot. If it was renewed, it gets a later one and null is returned. */
+  #takeIfDue(lease: bigint, slot: Slot): Timer | null {
     const timer = this.#timers.get(lease);
     if (timer === undefined) throw new Error(`lease ${lease} is in slot ${slot}, but has no timer`);
     this.#remove(lease, slot);
     timer.slot = null;
-    timer.hasExpired = timer.endsAtMs <= this.#elapsedMs;
-    if (!timer.hasExpired) this.#schedule(lease, timer);
-    return timer.hasExpired;
+    if (timer.endsAtMs <= this.#elapsedMs) return timer;
+    this.#schedule(lease, timer);
+    return null;
   }
 
   #schedule(lease: bigint, timer: Timer): void {
-    timer.slot = Math.max(this.#first, Math.ceil(timer.endsAtMs / SLOT_MS));
-    const leases = this.#slots.get(timer.slot);
-    if (leases === undefined) this.#slots.set(timer.slot, new Set([lease]));
-    else leases.add(lease);
+    this.#add(lease, timer, Math.max(this.#first, Math.ceil(timer.endsAtMs / SLOT_MS)));
   }
 
-  #remove(lease: bigint, slot: number): void {
+  #add(lease: bigint, timer: Timer, slot: Slot): void {
+    timer.slot = slot;
+    this.#slots.set(slot, (this.#slots.get(slot) ?? new Set<bigint>()).add(lease));
+  }
+
+  #remove(lease: bigint, slot: Slot): void {
     const leases = this.#slots.get(slot);
     leases?.delete(lease);
     if (leases?.size === 0) this.#slots.delete(slot);

@@ -99,10 +99,13 @@ export class Leases {
   async grant(caller: Caller, lease: bigint | null, ttlMs: number): Promise<bigint> {
     const replica = this.#gate.authorizeLeases(caller);
     const { identity } = caller;
-    const grant = () => this.#grant(replica, caller, { lease, ttlMs });
+    const id = lease ?? newId();
+    const grant = () => this.#grant(replica, caller, { id, isChosen: lease !== null, ttlMs });
     if (identity === null) return await grant();
     try {
-      return await this.#clients.grantLease(identity, grant, (ids) => findEnded(replica, ids));
+      return await this.#clients.grantLease(identity, { id, grant }, (ids) =>
+        findEnded(replica, ids),
+      );
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "LIMIT_REACHED")) throw error;
       const earlier = await this.findEarlierAttempt(replica, caller, error);
@@ -135,11 +138,14 @@ export class Leases {
   async #grant(
     replica: ReplicaPort,
     caller: Caller,
-    { lease, ttlMs }: { readonly lease: bigint | null; readonly ttlMs: number },
+    {
+      id,
+      isChosen,
+      ttlMs,
+    }: { readonly id: bigint; readonly isChosen: boolean; readonly ttlMs: number },
   ): Promise<bigint> {
-    if (lease !== null && this.#gate.isSharded)
-      await this.#shards?.current()?.leases.clear(lease, caller.deadlineMs);
-    const id = lease ?? newId();
+    if (isChosen && this.#gate.isSharded)
+      await this.#shards?.current()?.leases.clear(id, caller.deadlineMs);
     const name = [caller.identity?.subject, caller.peer?.remoteAddress]
       .filter(Boolean)
       .join(" at ");

@@ -115,18 +115,22 @@ test("leases count until they end, and so do those that are being created", asyn
   const grant = (lease: bigint) =>
     clients.grantLease(
       holder,
-      async () => {
+      granting(async () => {
         living.add(lease);
         return lease;
-      },
+      }),
       findEnded,
     );
   const rejected = { code: "LIMIT_REACHED" };
   const pending = Promise.withResolvers<bigint>();
-  const failing = clients.grantLease(holder, () => pending.promise, findEnded);
+  const failing = clients.grantLease(
+    holder,
+    granting(() => pending.promise),
+    findEnded,
+  );
   const first = grant(1n);
   await assert.rejects(grant(2n), rejected);
-  pending.reject(new Error("no leader"));
+  pending.reject(new ApiError("OVERLOADED", "no leader"));
   await assert.rejects(failing, /no leader/);
   await first;
   await grant(2n);
@@ -135,7 +139,34 @@ test("leases count until they end, and so do those that are being created", asyn
   clock.nowMs += 1000;
   await grant(3n);
   await assert.rejects(grant(4n), rejected);
-  await clients.grantLease(identityOf("other"), async () => 5n, findEnded);
+  await clients.grantLease(
+    identityOf("other"),
+    granting(async () => 5n),
+    findEnded,
+  );
+});
+
+function granting(grant: () => Promise<bigint>) {
+  return { id: 7n, grant };
+}
+
+test("a lease whose grant has an unknown outcome counts until it's found missing", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { clients, clock } = makeClients();
+  const holder = identityOf("holder", { leases: 1 });
+  const unknown = new ApiError("OUTCOME_UNKNOWN", "timed out", { outcome: "unknown" });
+  const grant = (ended: readonly bigint[]) =>
+    clients.grantLease(
+      holder,
+      granting(() => Promise.reject(unknown)),
+      async () => ended,
+    );
+  await assert.rejects(grant([]), unknown);
+  await assert.rejects(grant([7n]), { code: "LIMIT_REACHED" });
+  t.mock.timers.tick(1000);
+  await assert.rejects(grant([]), { code: "LIMIT_REACHED" });
+  clock.nowMs += 1000;
+  await assert.rejects(grant([7n]), unknown);
 });
 
 test("a client that has ended a lease itself may have another one at once", async () => {
@@ -144,7 +175,7 @@ test("a client that has ended a lease itself may have another one at once", asyn
   for (let lease = 1n; lease <= 9n; lease += 1n) {
     await clients.grantLease(
       holder,
-      async () => lease,
+      granting(async () => lease),
       async () => [],
     );
     clients.endLease(holder, lease);
@@ -160,7 +191,11 @@ test("leases that have ended are forgotten long before a high limit", async () =
     return leases;
   };
   for (let lease = 1n; lease <= 10_000n; lease += 1n) {
-    await clients.grantLease(holder, async () => lease, findEnded);
+    await clients.grantLease(
+      holder,
+      granting(async () => lease),
+      findEnded,
+    );
     clock.nowMs += 10;
   }
   assert.ok(looks > 8_000, `${looks} leases were looked at`);

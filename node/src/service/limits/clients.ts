@@ -11,7 +11,7 @@ import {
   LIMITED_CLIENTS_MAX,
   type LimitedClient,
 } from "@kvcluster/protocol";
-import { ApiError, type ApiErrorExtras } from "../api-error.ts";
+import { ApiError, type ApiErrorExtras, toApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import type { FairQueue, Lane } from "./fair-queue.ts";
 import { LineLimit } from "./logging-rate.ts";
@@ -205,12 +205,13 @@ export class Clients {
 
   /**
    * Creates a lease, if its client may have another one.
+   * @param id the lease that exists if the outcome of `grant` is unknown
    * @param findEnded returns those of the given leases that no longer exist
    * @throws ApiError LIMIT_REACHED, or what `grant` throws
    */
   async grantLease(
     identity: Identity,
-    grant: () => Promise<bigint>,
+    { id, grant }: { readonly id: bigint; readonly grant: () => Promise<bigint> },
     findEnded: FindEnded,
   ): Promise<bigint> {
     const client = this.#find(identity);
@@ -226,6 +227,9 @@ export class Clients {
       const lease = await grant();
       client.leases.add(lease);
       return lease;
+    } catch (error) {
+      if (toApiError(error, true).extras.outcome === "unknown") countLater(client, id);
+      throw error;
     } finally {
       client.grants -= 1;
     }
@@ -335,6 +339,15 @@ export class Clients {
     // Each of the others has a request or a watch, and both are limited.
     this.#forgetAt = Math.max(CLIENTS_MAX, 2 * this.#known.size);
   }
+}
+
+/** Counts a lease as being created until its proposal has had time to take effect. */
+function countLater(client: ClientUsage, lease: bigint): void {
+  client.grants += 1;
+  setTimeout(() => {
+    client.grants -= 1;
+    client.leases.add(lease);
+  }, LEASES_CHECK_MS).unref();
 }
 
 function setLimits(client: ClientUsage, limits: ClientLimits): void {

@@ -136,16 +136,21 @@ test("one client has only a few writes that scan a range in the log", async (t) 
   await Promise.all(writes);
 });
 
-test("a transaction can't have the same keys compared without end", async () => {
+test("a transaction can't have keys compared without end", async () => {
   await using store = await open("--limits.batchOperationsMax=1000");
   const { service, greedy } = store;
-  const operations = Array.from({ length: COMPARED_KEYS_MAX / 100 }, (_, at) => {
-    const [key, value] = [Buffer.from(`r/${at}`), Buffer.from("v")];
-    return { type: "put", key, value, condition: { type: "none" } } as const;
-  });
-  await service.keys.write(greedy, { type: "batch", operations });
-  const run = (times: number) =>
-    service.transactions.run(greedy, comparingRange(times), async ({ succeeded }) => succeeded);
-  assert.equal(await run(100), true);
-  await assert.rejects(run(101), { code: "RANGE_TOO_LARGE" });
+  const putAll = (names: readonly number[]) => {
+    const operations = names.map((name) => {
+      const [key, value] = [Buffer.from(`r/${name}`), Buffer.from("v")];
+      return { type: "put", key, value, condition: { type: "none" } } as const;
+    });
+    return service.keys.write(greedy, { type: "batch", operations });
+  };
+  for (let first = 0; first < COMPARED_KEYS_MAX / 4; first += 500)
+    await putAll(Array.from({ length: 500 }, (_, at) => first + at));
+  const run = () =>
+    service.transactions.run(greedy, comparingRange(4), async ({ succeeded }) => succeeded);
+  assert.equal(await run(), true);
+  await putAll([-1]);
+  await assert.rejects(run(), { code: "RANGE_TOO_LARGE" });
 });

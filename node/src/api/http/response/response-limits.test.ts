@@ -123,7 +123,7 @@ test("requests sent ahead on one connection are limited", async () => {
   limits.admit(call, last);
 });
 
-test("large and pipelined requests count, and one that doesn't fit ends its connection", async () => {
+test("a pipelined request that doesn't fit in the budget ends its connection", async () => {
   using connection = await connectionWith(REQUESTS_AHEAD_MAX, `/${"a".repeat(10_000)}`);
   const { socket, responses } = connection;
   const budget = budgetOf(5 * LARGE);
