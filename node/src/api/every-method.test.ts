@@ -28,7 +28,9 @@ import {
   makeKeyPair,
   signToken,
 } from "../../testing/auth/auth.ts";
+import { CALLS_WITHOUT_OWNER_MAX } from "../service/admission.ts";
 import { type CallSource, codeOf, NO_METHOD } from "../service/index.ts";
+import { VerificationQueue } from "../service/limits/verification-queue.ts";
 import { EXTRA_CHUNKS_PER_SECOND } from "../tls/http1-parser.ts";
 import { UNFINISHED_HEADERS_MAX } from "../tls/unfinished-headers.ts";
 
@@ -229,7 +231,7 @@ test("a request whose headers are too large or malformed is audited on each port
   );
 });
 
-test("a flood of forged tokens waits, and a valid token among them is admitted", async () => {
+test("a flood of forged tokens waits, and a valid token among them is admitted", async (t) => {
   using directory = makeDirectory();
   const { publicPem, signer } = makeKeyPair("ES512");
   const file = directory.write("key.pem", publicPem);
@@ -254,6 +256,11 @@ test("a flood of forged tokens waits, and a valid token among them is admitted",
     const sample = endpoint.method ? { message: putOf("a", "x") } : { body: "x" };
     assert.match(await outcomeOf(node.call(endpoint, token, sample)), /^20/, endpoint.title);
   }
+  const [login = assert.fail()] = named("/Authenticate");
+  const loginsWait = t.mock.method(VerificationQueue.prototype, "wait").mock;
+  const message = { name: "late", password: tokenOf("late").replace("Bearer ", "") };
+  assert.match(await outcomeOf(node.call(login, null, { message })), /^200.*eyJ/s);
+  assert.equal(loginsWait.callCount(), 1);
   assert.ok(verified() < flood.length / 2, `${verified()} were verified`);
   for (const call of flood) call.close();
   await until(() => node.setup.service.memory.usage().every((kind) => kind.bytes === 0));
@@ -305,6 +312,36 @@ test("only a few connections can leave a request with many headers unfinished", 
     await until(() => sockets.filter(({ destroyed }) => destroyed).length === 3);
     for (const socket of sockets) socket.destroy();
   }
+});
+
+test("tokens without permissions have a limited number of calls, even after leaving", async () => {
+  await using node = await start({});
+  const gate = Promise.withResolvers<void>();
+  node.node.memory.gate = gate.promise;
+  const [list = assert.fail()] = named("GET /v1/leases");
+  for (let count = 1; count <= CALLS_WITHOUT_OWNER_MAX; count += 1) {
+    const call = node.call(list, node.bearer([], `pod-${count}`), {});
+    await until(() => node.node.memory.barriers === count);
+    call.close();
+  }
+  assert.match(await outcomeOf(node.call(list, node.bearer([]), {})), /OVERLOADED/);
+  gate.resolve();
+  await until(() => node.server.inFlight === 0);
+  assert.match(await outcomeOf(node.call(list, node.bearer([]), {})), /^200/);
+});
+
+test("an HTTP request that waits for its turn is dropped when its client leaves", async () => {
+  await using node = await start({ app: { limits: { bytesPerSecond: 1 } } });
+  const [put = assert.fail()] = named("PUT /v1/kv/{key}");
+  const token = await node.logIn("app");
+  const headers = { "content-length": "1000" };
+  const calls = [1, 2].map(() => node.open(put, token, { headers }));
+  await until(() => node.server.inFlight === 2);
+  const [first, second] = calls.map((call) => call.send({ body: "x".repeat(1000) }).end());
+  await Promise.race([first?.head, second?.head]);
+  for (const call of calls) call.close();
+  await until(() => node.server.inFlight === 0);
+  assert.equal(node.node.memory.proposals, 1);
 });
 
 test("what a stream has decoded of its last request is bounded and counted", async () => {

@@ -86,6 +86,9 @@ export const NO_METHOD: MethodRules = {
 /** Maximum size of a user's name and password, and of the HTTP request that has them. */
 export const LOGIN_BYTES_MAX = 4096;
 
+/** For all tokens without permissions. A call's method can outlast its client and its eviction. */
+export const CALLS_WITHOUT_OWNER_MAX = 256;
+
 const NO_PERMISSIONS: readonly Permission[] = [];
 /** The HTTP statuses of errors that mean "not allowed", unlike "not found" or "no leader". */
 const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429, 431]);
@@ -100,8 +103,13 @@ export class Admission {
   readonly #shared: Shared;
 
   constructor(ports: AdmissionPorts) {
-    const verifications = new VerificationQueue();
-    this.#shared = { ...ports, evictable: new Groups(), large: new Set(), verifications };
+    this.#shared = {
+      ...ports,
+      evictable: new Groups(),
+      large: new Set(),
+      withoutOwner: new Set(),
+      verifications: new VerificationQueue(),
+    };
   }
 
   /** Decides on a call by its headers. The transport must `finish` it even if it's rejected. */
@@ -121,6 +129,8 @@ interface Shared extends AdmissionPorts {
   readonly evictable: Groups<AdmittedCall>;
   /** Those of them that hold more than a login can, oldest first. */
   readonly large: Set<AdmittedCall>;
+  /** The unfinished calls of tokens without permissions. */
+  readonly withoutOwner: Set<AdmittedCall>;
   readonly verifications: VerificationQueue;
 }
 
@@ -169,22 +179,19 @@ export class AdmittedCall {
     this.#rules = rules;
     this.#source = source;
     if (rules.access === "public") return;
-    const { gate, verifications } = shared;
-    if (!verifications.isBusy || !gate.isCostlyToVerify(source.authorization)) {
+    const turn = this.#verificationTurn(source.authorization);
+    if (turn === undefined) {
       this.#admit();
       return;
     }
     this.rejection = new ApiError("OVERLOADED", "the call ended before its token was verified");
-    const turn = verifications.wait(source.peer.remoteAddress ?? "", this.#waits);
-    this.verifying = this.#timed(turn)?.then(() => {
+    this.verifying = turn.then(() => {
       if (this.#isOpen) this.#admit();
     });
   }
 
   #admit(): void {
-    const { gate, clients, connections, verifications } = this.#shared;
-    const { socket, authorization } = this.#source;
-    const startedMs = performance.now();
+    const { gate, clients, connections, withoutOwner } = this.#shared;
     this.rejection = null;
     try {
       this.#version = gate.version;
@@ -192,16 +199,41 @@ export class AdmittedCall {
       this.identity = identity;
       if (gate.hasVerb(identity, null)) {
         this.#setOwner(identity);
-        connections.identified(socket, identity);
+        connections.identified(this.#source.socket, identity);
       }
       this.#isInFlight = this.owner !== null && !this.#rules.isOpenEnded;
       // Forbidden requests count too, or a client could send them without limit.
       this.#usage = clients.enter(identity, this.#isInFlight);
       this.#checkAccess(identity);
+      if (this.owner !== null) return;
+      if (withoutOwner.size >= CALLS_WITHOUT_OWNER_MAX)
+        throw new ApiError("OVERLOADED", "clients without permissions have too many open calls");
+      withoutOwner.add(this);
     } catch (error) {
       this.rejection = error;
-      if (this.identity === null && gate.isCostlyToVerify(authorization))
-        verifications.charge(performance.now() - startedMs);
+    }
+  }
+
+  /** Returns a promise if this header's token has to wait for its verification. */
+  #verificationTurn(authorization: string | undefined): Promise<void> | undefined {
+    const { gate, verifications } = this.#shared;
+    if (!verifications.isBusy || !gate.isCostlyToVerify(authorization)) return undefined;
+    return this.#timed(verifications.wait(this.#source.peer.remoteAddress ?? "", this.#waits));
+  }
+
+  /** Verifies a token. The time counts against a share unless the token has permissions. */
+  #verify(authorization: string | undefined): Identity {
+    const { gate, verifications } = this.#shared;
+    const { peer } = this.#source;
+    if (!gate.isCostlyToVerify(authorization)) return gate.authenticate(authorization, peer);
+    const startedMs = performance.now();
+    let isCharged = true;
+    try {
+      const identity = gate.authenticate(authorization, peer);
+      isCharged = !gate.hasVerb(identity, null);
+      return identity;
+    } finally {
+      if (isCharged) verifications.charge(performance.now() - startedMs);
     }
   }
 
@@ -361,7 +393,8 @@ export class AdmittedCall {
     this.#endWaits();
     this.keepRequest(0);
     if (this.#isClosed) this.#releaseStream();
-    const { clients, queue, audit } = this.#shared;
+    const { clients, queue, audit, withoutOwner } = this.#shared;
+    if (this.owner === null) withoutOwner.delete(this);
     queue.endRequest(this.#lane, this.#waits);
     if (this.#usage !== null) clients.leave(this.#usage, this.#isInFlight);
     if (error === null || !isRejection(error)) return undefined;
@@ -388,6 +421,17 @@ export class AdmittedCall {
     const login = await gate.logIn(request, this.#source.peer);
     if (this.#isOpen) await queue.nextMessage(clients.laneOf(login.identity), this.#waits, 0);
     return login;
+  }
+
+  /** Verifies a token that was sent in place of a password. @throws as `Gate.authenticate` */
+  async logInWithToken(token: string): Promise<Identity> {
+    const { gate, clients, queue } = this.#shared;
+    if (this.#isOpen) await this.#verificationTurn(`Bearer ${token}`);
+    if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
+    const identity = this.#verify(`Bearer ${token}`);
+    const lane = gate.hasVerb(identity, null) ? clients.laneOf(identity) : queue.anonymous;
+    await queue.nextMessage(lane, this.#waits, 0);
+    return identity;
   }
 
   #releaseStream(): void {
@@ -429,8 +473,7 @@ export class AdmittedCall {
   #authenticate(): Identity {
     const { gate } = this.#shared;
     const { authorization, certificate, peer } = this.#source;
-    if (authorization !== undefined || certificate === null)
-      return gate.authenticate(authorization, peer);
+    if (authorization !== undefined || certificate === null) return this.#verify(authorization);
     try {
       return gate.authenticateCertificate(certificate, peer);
     } catch (error) {

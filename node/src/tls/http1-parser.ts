@@ -5,10 +5,10 @@ import { UnfinishedHeaders } from "./unfinished-headers.ts";
 
 /** A parse error, in the terms of llhttp's callbacks. */
 const STOP = -1;
-/** A body may always have this many chunks, and one more for each `bytesPerChunk`. */
-const CHUNKS = { free: 64, bytesPerChunk: 256, max: 32_768 } as const;
+/** Each read from a socket may have this many chunks, and one more for each `bytesPerChunk`. */
+const CHUNKS = { perRead: 16, bytesPerChunk: 256 } as const;
 /** Further chunks of all requests together. Parsing them takes about a tenth of the second. */
-export const EXTRA_CHUNKS_PER_SECOND = 100_000;
+export const EXTRA_CHUNKS_PER_SECOND = 25_000;
 
 type Callback = (...args: unknown[]) => unknown;
 
@@ -70,12 +70,11 @@ class ChunkLimit {
   apply(request: IncomingMessage): void {
     if (request.headers["transfer-encoding"] === undefined) return;
     const { push, socket } = request;
-    let [chunks, bytes] = [0, 0];
+    let [bytesRead, allowed] = [0, 0];
     request.push = (chunk: Buffer | null): boolean => {
-      chunks += 1;
-      bytes += chunk?.length ?? 0;
-      const allowed = Math.min(CHUNKS.free + bytes / CHUNKS.bytesPerChunk, CHUNKS.max);
-      if (chunks > allowed && !this.#takeExtra()) abortHttp1(socket);
+      if (socket.bytesRead !== bytesRead) [bytesRead, allowed] = [socket.bytesRead, CHUNKS.perRead];
+      allowed += (chunk?.length ?? 0) / CHUNKS.bytesPerChunk - 1;
+      if (allowed < 0 && !this.#takeExtra()) abortHttp1(socket);
       return socket.destroyed ? false : push.call(request, chunk);
     };
     // node:http would discard an unread body without calling `push`.

@@ -132,7 +132,7 @@ async function authenticate(
   }
   let identity: Identity;
   try {
-    identity = gate.authenticate(`Bearer ${token}`, call.peer);
+    identity = await call.admitted.logInWithToken(token);
   } catch (error) {
     throw error instanceof ApiError ? loginFailed(error) : error;
   }

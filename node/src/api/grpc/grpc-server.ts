@@ -193,7 +193,8 @@ export class GrpcServer {
       messages.release();
       const reply = (): void => {
         messages.reply(routed);
-        void intake.admitted.finish(null);
+        const isForbidden = routed.status === 403;
+        void intake.admitted.finish(isForbidden ? new ApiError("FORBIDDEN", routed.body) : null);
       };
       const turn = intake.admitted.nextRequest(0);
       if (turn === undefined) reply();

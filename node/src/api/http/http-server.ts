@@ -71,6 +71,12 @@ function noCompiler(): never {
   throw new Error("fastify's default schema compilers are disabled");
 }
 
+interface Connection {
+  readonly readyMs: number;
+  /** Those without a response. They stop waiting when the connection closes. */
+  readonly exchanges: Exchange[];
+}
+
 /** The validated parts of a request. */
 interface Input extends Pick<Call, "headers" | "params" | "query" | "body"> {
   readonly bytes: Uint8Array;
@@ -82,9 +88,9 @@ export class ApiServer {
   readonly setup: ServerSetup;
   readonly #ports: ExchangePorts;
   /** All connections, also those whose TLS handshake isn't over. */
-  readonly #accepted = new Map<Socket, number>();
-  /** Connections that are ready for HTTP, and since when. */
-  readonly #sockets = new Map<Socket, number>();
+  readonly #accepted = new Set<Socket>();
+  /** Connections that are ready for HTTP. */
+  readonly #sockets = new Map<Socket, Connection>();
   readonly #inFlight = new OpenExchanges<Exchange>();
   readonly #drain: ConnectionDrain;
   readonly #arrivals = new ArrivalClock();
@@ -106,9 +112,16 @@ export class ApiServer {
       metrics: setup.metrics,
       responses: new ResponseLimits(stalledMs(setup.timeouts)),
       waitedMs: (nowMs, socket) =>
-        Math.max(this.#arrivals.waitedMs(nowMs, this.#sockets.get(socket)), this.#plain.heldMs),
+        Math.max(
+          this.#arrivals.waitedMs(nowMs, this.#sockets.get(socket)?.readyMs),
+          this.#plain.heldMs,
+        ),
       closing: () => this.#drain.isActive,
-      ended: (exchange) => this.#inFlight.delete(exchange),
+      ended: (exchange) => {
+        this.#inFlight.delete(exchange);
+        const open = this.#sockets.get(exchange.socket)?.exchanges ?? [];
+        if (open.includes(exchange)) open.splice(open.indexOf(exchange), 1);
+      },
     };
     this.app = this.#createApp();
     this.#plain = new PlainConnections(this.app.server, {
@@ -121,9 +134,10 @@ export class ApiServer {
     setup.service.connections.limit(server, () => this.#busyConnections());
     server.on("connection", (socket: Socket) => {
       this.#arrivals.accept();
-      keepWhileOpen(this.#accepted, socket);
+      this.#accepted.add(socket);
+      socket.once("close", () => this.#accepted.delete(socket));
     });
-    server.on(readyEvent(server), (socket: Socket) => keepWhileOpen(this.#sockets, socket));
+    server.on(readyEvent(server), (socket: Socket) => this.#addConnection(socket));
     if (server instanceof TlsServer && setup.certificate !== null) {
       followCertificate(server, setup.certificate, setup.timeouts.headersMs);
     }
@@ -163,7 +177,7 @@ export class ApiServer {
     const { server } = this.app;
     const { shutdownGraceMs } = this.setup.timeouts;
     const cut = setTimeout(() => {
-      for (const socket of this.#accepted.keys()) socket.destroy();
+      for (const socket of this.#accepted) socket.destroy();
     }, shutdownGraceMs);
     try {
       if (server.listening) await this.#closeConnections();
@@ -186,6 +200,15 @@ export class ApiServer {
     const closed = once(server, "close");
     NetServer.prototype.close.call(server);
     await closed;
+  }
+
+  #addConnection(socket: Socket): void {
+    const exchanges: Exchange[] = [];
+    this.#sockets.set(socket, { readyMs: performance.now(), exchanges });
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      for (const { admitted } of exchanges) admitted.close();
+    });
   }
 
   #busyConnections(): ReadonlySet<Socket> {
@@ -329,6 +352,7 @@ export class ApiServer {
   ): Exchange {
     const exchange = new Exchange(this.#ports, { requestId, target, route }, raw);
     this.#inFlight.add(exchange);
+    this.#sockets.get(raw.socket)?.exchanges.push(exchange);
     return exchange;
   }
 
@@ -391,6 +415,7 @@ export class ApiServer {
 
   #serve(route: Route, exchange: Exchange, input: Input): void {
     try {
+      if (exchange.admitted.isClosed) throw new ApiError("BAD_REQUEST", "the client has left");
       void exchange.admitted.run(() =>
         route.handler(this.#toCall(route, exchange, input)).then(
           (response) => exchange.send(response),
@@ -449,9 +474,4 @@ function afterVerification({ admitted }: Exchange, next: () => void): void {
 function checkAdmitted({ route, admitted }: Exchange, request: RawExchange["request"]): void {
   if (route !== null && route.access !== "public") checkSupported(request, route.headerNames);
   if (admitted.rejection !== null) throw admitted.rejection;
-}
-
-function keepWhileOpen(sockets: Map<Socket, number>, socket: Socket): void {
-  sockets.set(socket, performance.now());
-  socket.once("close", () => sockets.delete(socket));
 }

@@ -206,7 +206,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
     if (known !== undefined) return use(known, renewals, nowMs);
     const verified = verifyToken(token, { rules, limits, nowMs });
     const outcome = verified.type === "identity" ? use(verified, renewals, nowMs) : verified;
-    if (outcome.type === "identity") memory.remember(token, outcome);
+    if (outcome.type === "identity") memory.remember(token, outcome, outcome.grants.length === 0);
     return outcome;
   }
 

@@ -163,6 +163,7 @@ const PART_BYTES = 1024;
 const UNRESERVED_PARTS_MAX = 8;
 /** Deleted keys whose space a transaction can reuse under a quota. */
 const FREED_KEYS_MAX = 10_000;
+const KEY_OVERHEAD_BYTES = 160;
 
 /** The caller with the time that is left. */
 function timed({ caller, endsAtMs }: Call): Caller {
@@ -366,11 +367,13 @@ export class Transactions {
     }
   }
 
-  /** A command has copies of the values that its puts keep, so it can be far above its request. */
+  /** The values that its puts keep and the keys that it deletes can far exceed its request. */
   async #propose(call: Write, command: Proposal): Promise<Proposed> {
     const { memory, writer } = this.#ports;
     const { identity } = call.caller;
-    const bytes = allPuts(call.request).some((put) => put.keepsValue) ? commandBytes(command) : 0;
+    const keepsValues = allPuts(call.request).some((put) => put.keepsValue);
+    const bytes =
+      (keepsValues ? commandBytes(command) : 0) + bytesOfKeys(command.expectedDeletes ?? []);
     if (bytes > 0) memory.uploads.reserve(identity, bytes);
     try {
       return await writer.propose(call.replica, timed(call), command);
@@ -560,15 +563,26 @@ async function deletesOf(path: Path, view: ReadView): Promise<readonly DeleteOpe
     one.type === "delete" ? (written.delete(one.range) ?? []) : [],
   );
   const deletes: DeleteOperation[] = [];
-  let bytesLeft = view.ports.limits.pageBytesMax;
-  for (const range of ranges) {
-    for await (const rows of view.scan({ range, keysOnly: true }, (rows) => rows)) {
-      for (const { key } of rows) deletes.push({ type: "delete", key });
-      bytesLeft -= rows.reduce((sum, { key }) => sum + key.length, 0);
-      if (deletes.length >= FREED_KEYS_MAX || bytesLeft <= 0) return deletes;
+  const { memory, limits } = view.ports;
+  let [keyBytes, heldBytes] = [0, 0];
+  try {
+    for (const range of ranges) {
+      for await (const rows of view.scan({ range, keysOnly: true }, (rows) => rows)) {
+        memory.uploads.reserve(view.reader.client, bytesOfKeys(rows), heldBytes);
+        heldBytes += bytesOfKeys(rows);
+        for (const { key } of rows) deletes.push({ type: "delete", key });
+        keyBytes += rows.reduce((sum, { key }) => sum + key.length, 0);
+        if (deletes.length >= FREED_KEYS_MAX || keyBytes >= limits.pageBytesMax) return deletes;
+      }
     }
+    return deletes;
+  } finally {
+    memory.uploads.release(view.reader.client, heldBytes);
   }
-  return deletes;
+}
+
+function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
+  return items.reduce((sum, { key }) => sum + KEY_OVERHEAD_BYTES + key.length, 0);
 }
 
 /** An error after the commit must not read as if nothing had changed. */

@@ -5,6 +5,9 @@
 import { ApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
+import { currentOwner, type TaskOwner } from "./scheduler.ts";
+
+type Key = string | TaskOwner;
 
 export class Semaphore {
   /** Called when a task has to wait for a slot. */
@@ -13,9 +16,9 @@ export class Semaphore {
   readonly #slotsPerClient: number;
   #inUse = 0;
   /** The slots in use, by client. */
-  readonly #held = new Map<string, number>();
+  readonly #held = new Map<Key, number>();
   /** By client. The first client is served next. */
-  readonly #waiting = new Map<string, (() => void)[]>();
+  readonly #waiting = new Map<Key, (() => void)[]>();
 
   constructor(slots: number, slotsPerClient: number = slots) {
     this.#slots = slots;
@@ -29,13 +32,13 @@ export class Semaphore {
 
   /**
    * Runs a task as soon as a slot is free.
-   * @param client null for work that belongs to no single client
+   * @param client null: the owner of the running code (`onBehalfOf`), if it has one
    * @param deadlineMs milliseconds from now
    * @throws ApiError DEADLINE_EXCEEDED if the slot comes after the deadline; the task doesn't run
    */
   async run<T>(client: Identity | null, deadlineMs: number, task: () => Promise<T>): Promise<T> {
     const startedMs = performance.now();
-    const key = client === null ? "" : clientKey(client);
+    const key = client === null ? currentOwner() : clientKey(client);
     if (this.#inUse < this.#slots && this.#mayHoldMore(key)) this.#count(key, 1);
     else {
       this.onWait(client);
@@ -51,17 +54,17 @@ export class Semaphore {
     }
   }
 
-  #wait(key: string): Promise<void> {
+  #wait(key: Key): Promise<void> {
     const queue = this.#waiting.get(key) ?? [];
     this.#waiting.set(key, queue);
     return new Promise((resolve) => queue.push(resolve));
   }
 
-  #mayHoldMore(key: string): boolean {
+  #mayHoldMore(key: Key): boolean {
     return (this.#held.get(key) ?? 0) < this.#slotsPerClient;
   }
 
-  #count(key: string, change: 1 | -1): void {
+  #count(key: Key, change: 1 | -1): void {
     const held = (this.#held.get(key) ?? 0) + change;
     if (held === 0) this.#held.delete(key);
     else this.#held.set(key, held);
@@ -69,7 +72,7 @@ export class Semaphore {
   }
 
   /** Passes the slot to the next client, which then goes to the back of the queue. */
-  #release(releasing: string): void {
+  #release(releasing: Key): void {
     this.#count(releasing, -1);
     for (const [key, queue] of this.#waiting) {
       if (!this.#mayHoldMore(key)) continue;

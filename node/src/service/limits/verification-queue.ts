@@ -1,11 +1,11 @@
 /**
- * Bounds the time that a node spends on invalid tokens. Anyone can send one, and verifying a long
- * one or a public-key signature takes up to milliseconds. Once invalid tokens have used their share
- * of the time, all such verifications wait here, and addresses are served round-robin.
+ * Bounds the time that a node spends on tokens that are invalid or grant nothing. Anyone can send
+ * them, and a long token or a public-key signature takes up to milliseconds. Once they have used
+ * their share of the time, all such verifications wait here, and addresses are served round-robin.
  */
 import { addWait, Rate, type Waits } from "./rate.ts";
 
-/** Invalid tokens may take this much of each second, and 10 ms at once. */
+/** They may take this much of each second, and 10 ms at once. */
 const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
 
 export class VerificationQueue {
@@ -23,7 +23,7 @@ export class VerificationQueue {
     return this.#isServing || this.#spent.waitMs() > 0;
   }
 
-  /** Counts the time of a verification that has failed. */
+  /** Counts the time spent on a token that is invalid or grants nothing. */
   charge(ms: number): void {
     this.#spent.add(ms);
   }

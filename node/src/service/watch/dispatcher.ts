@@ -35,6 +35,12 @@ type Range = WatchedRange<Watch>;
 /** Whether revisions are read for the first time, or again for a sweep. */
 type Age = "new" | "old";
 
+/** Consecutive changes that are matched together. */
+interface Batch extends Pick<Step, "list" | "next"> {
+  /** Its changes of each revision that takes more than one step. */
+  readonly longRevisions: ReadonlyMap<number, readonly Change[]>;
+}
+
 /** The ranges that have events in some whole revisions. */
 interface Scan {
   readonly matches: ReadonlyMap<Range, Match>;
@@ -228,7 +234,7 @@ export class Dispatcher {
     }
   }
 
-  /** Matches a batch of whole revisions against the index, or all of one long revision. */
+  /** Matches one batch against the index, and more if that ends within a long revision. */
   async #scan(from: number, age: Age): Promise<Scan> {
     const matches = new Map<Range, Match>();
     let at = startOf(from);
@@ -258,47 +264,50 @@ export class Dispatcher {
    * Reads at least one step. Matching costs time for each range that has an event, so with many
    * such ranges it reads more. Otherwise overlapping watches could make the loop fall behind.
    */
-  async #readBatch(from: EventPosition, age: Age): Promise<Step> {
+  async #readBatch(from: EventPosition, age: Age): Promise<Batch> {
     const { history } = this.#ports;
+    const longRevisions = new Map<number, readonly Change[]>();
     let [list, next, bytes]: [readonly Change[], EventPosition, number] = [[], from, 0];
     for (;;) {
       const step = await (age === "new" ? history.readNew(next) : history.read(next));
       const { revision, sub } = step.next;
-      // A long revision has a scan of its own.
-      if (next !== from && next.sub === 0 && sub > 0) break;
       if (age === "new") this.#scanned = Math.max(this.#scanned, revision - (sub > 0 ? 0 : 1));
-      const isWhole = next.sub === 0 && sub === 0;
       const changes = step.list.filter((change) => !isBefore(change, next));
+      if (next.sub > 0 || sub > 0)
+        longRevisions.set(next.revision, (longRevisions.get(next.revision) ?? []).concat(changes));
       for (const { order } of changes) bytes += CHANGE_BYTES + order.length;
       [list, next] = [list.concat(changes), step.next];
-      const hasMore = isWhole
-        ? revision <= (age === "new" ? this.applied : this.#scanned)
-        : sub > 0;
+      // A batch that completes a long revision ends there, so that its scan does.
+      const end = from.sub > 0 ? from.revision : age === "new" ? this.applied : this.#scanned;
       const isEnough = list.length >= this.#matchedRanges || bytes >= BATCH_BYTES_MAX;
-      if (!hasMore || isEnough || changes.length === 0) break;
+      if (revision > end || isEnough || changes.length === 0) return { list, longRevisions, next };
     }
-    return { from, next, list };
   }
 
-  async #match({ from, next, list }: Step, matches: Map<Range, Match>): Promise<void> {
+  async #match({ list, longRevisions }: Batch, matches: Map<Range, Match>): Promise<void> {
     const { tasks } = this.#ports;
-    const isLong = from.sub > 0 || next.sub > 0;
     const [sorted, ranges] = await tasks.run(() => {
       const sorted = new SortedChanges(list);
       return [sorted, this.ranges.containing(sorted.keys)] as const;
     });
     this.#matchedRanges = ranges.length;
+    const byRevision = new Map<number, SortedChanges<Change>>();
+    const lastIn = (revision: number, range: Range): Change | undefined => {
+      const own = byRevision.get(revision) ?? new SortedChanges(longRevisions.get(revision) ?? []);
+      byRevision.set(revision, own);
+      return own.matching(range)?.[1];
+    };
     await tasks.map(ranges, (range) => {
       const [first, last] = sorted.matching(range) ?? [];
       if (first === undefined || last === undefined) return;
-      const known = matches.get(range);
-      matches.set(range, {
-        first: first.revision,
-        last: last.revision,
-        firstSub: known?.firstSub ?? first.sub,
-        lastSub: last.sub,
-        isLong,
-      });
+      const { revision, sub } = first;
+      const isLong = longRevisions.has(revision);
+      const fresh = { first: revision, last: revision, firstSub: sub, lastSub: sub, isLong };
+      const match = matches.get(range) ?? fresh;
+      matches.set(range, match);
+      match.last = last.revision;
+      if (!isLong || match.first !== revision) return;
+      match.lastSub = (last.revision === revision ? last : lastIn(revision, range))?.sub ?? sub;
     });
   }
 }

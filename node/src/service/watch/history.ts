@@ -70,11 +70,9 @@ export class History {
       return step;
     };
     const cached = this.#findRecent(at.revision) ?? this.#findOlder(at);
-    // All watches wait for this read, so it must not wait for one client's turn.
-    return (
-      cached ??
-      (await onBehalfOf(null, () => this.#reads.run(null, Number.POSITIVE_INFINITY, load)))
-    );
+    // Other clients' watches wait for the slot, so the read must not wait for this client's turn.
+    const loadNow = (): Promise<Step> => onBehalfOf(null, load);
+    return cached ?? (await this.#reads.run(null, Number.POSITIVE_INFINITY, loadNow));
   }
 
   /** Whether a revision is among the latest ones, which are in memory. */

@@ -370,3 +370,34 @@ test("the bounds of a watch are limited in length", async () => {
   }
   assert.equal(store.service.watches.count, 0);
 });
+
+test("overlapping watches get all of their events from a backlog of long revisions", async () => {
+  await using store = await open();
+  const keyOf = (at: number): string => `${100 + at}`.padEnd(4000, "k");
+  const ends = Array.from({ length: 60 }, (_, at) => at + 1);
+  const rangeTo = (end: number) => ({ start: bytes("1"), end: bytes(`${100 + end}`) });
+  const live = await Promise.all(ends.map((end) => store.open({ range: rangeTo(end) })));
+  const from = await store.put("0", "");
+  const sizes = [40, 1, 25, 50, 2, 40];
+  const writes = sizes.map((length) => {
+    const operations = Array.from({ length }, (_, at) => {
+      const condition = { type: "none" } as const;
+      return { type: "put", key: bytes(keyOf(at)), value: bytes("v"), condition } as const;
+    });
+    return store.service.keys.write(store.caller, { type: "batch", operations });
+  });
+  await Promise.all(writes);
+  const late = await Promise.all(ends.map((end) => store.open({ range: rangeTo(end), from })));
+  const count = async (watch: Watch): Promise<number> => {
+    let changes = 0;
+    for (let revision = 0; revision < from + sizes.length; ) {
+      let page: WatchPage | undefined = await watch.next(store.caller);
+      ({ revision } = page);
+      for (; page !== undefined; page = await page.rest?.()) changes += page.changes.length;
+    }
+    watch.close();
+    return changes;
+  };
+  const expected = ends.map((end) => sizes.reduce((sum, size) => sum + Math.min(size, end), 0));
+  assert.deepEqual(await Promise.all([...live, ...late].map(count)), [...expected, ...expected]);
+});

@@ -15,6 +15,8 @@ const SMALL_BYTES = 65_536;
 const EXCHANGE_BYTES = 8192;
 /** Memory of a header's name or value, beside its text. */
 const HEADER_STRING_BYTES = 48;
+/** The same as for HTTP/2. */
+const HEADERS_MAX = 128;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
 /** Further ones, which are rejected. A single read can have thousands. */
@@ -31,7 +33,7 @@ interface Closing {
 
 interface Requester {
   readonly socket: Socket;
-  readonly admitted: Pick<AdmittedCall, "holdResponse" | "releaseResponse">;
+  readonly admitted: Pick<AdmittedCall, "holdRequest" | "holdResponse" | "releaseResponse">;
 }
 
 /** Memory that is reserved until a client has read its response. */
@@ -59,7 +61,8 @@ export class ResponseLimits {
   /**
    * Reserves memory for a request's headers. It destroys the connection of a client that ignores
    * the rejections, and of a pipelined request that doesn't fit, because its rejection would wait.
-   * @throws ApiError OVERLOADED if the connection has too many pipelined requests, or as `hold`
+   * @throws ApiError OVERLOADED if the connection has too many pipelined requests, or as `hold`;
+   * HEADERS_TOO_LARGE
    */
   admit(requester: Requester, response: ServerResponse): void {
     const { socket } = requester;
@@ -68,16 +71,19 @@ export class ResponseLimits {
       (sum, one) => sum + HEADER_STRING_BYTES + one.length,
       url.length,
     );
-    if (response.socket !== null) {
-      if (bytes > EXCHANGE_BYTES) this.#reserve(requester, response, bytes);
-      return;
-    }
+    const isPipelined = response.socket === null;
     try {
-      this.#reserve(requester, response, EXCHANGE_BYTES + bytes);
+      if (isPipelined || bytes > EXCHANGE_BYTES)
+        this.#reserve(requester, response, EXCHANGE_BYTES + bytes);
+      // Its handler keeps the headers, even after the client has left.
+      if (bytes > EXCHANGE_BYTES) requester.admitted.holdRequest(bytes);
     } catch (error) {
-      abortHttp1(socket);
+      if (isPipelined) abortHttp1(socket);
       throw error;
     }
+    if (rawHeaders.length > 2 * HEADERS_MAX)
+      throw new ApiError("HEADERS_TOO_LARGE", `the request has more than ${HEADERS_MAX} headers`);
+    if (!isPipelined) return;
     const state = this.#stateOf(socket);
     state.pipelined += 1;
     response.once("close", () => {
