@@ -121,8 +121,11 @@ export interface Engine {
    * filling the write buffer.
    */
   flush(): void;
-  /** Asks for a flush in the background. It costs little, and the engine may ignore it. */
-  suggestFlush(): void;
+  /**
+   * Asks for a flush in the background. It costs little, and the engine may ignore it.
+   * @param waits returns only when the flush is done. Default false.
+   */
+  suggestFlush(waits?: boolean): void;
   /** Estimated size on disk, in bytes. Cheap. */
   approximateBytes(): number;
   /** Nothing may be called afterwards. What was not synced may still be lost. */

@@ -499,7 +499,7 @@ napi_value CloseTable(const Call& call) {
 
 napi_value StartFlush(const Call& call) {
   rocksdb::FlushOptions options;
-  options.wait = false;
+  options.wait = call.Number(1) != 0;
   options.allow_write_stall = true;
   Check(DatabaseOf(call).db->Flush(options));
   return nullptr;

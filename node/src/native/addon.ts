@@ -51,8 +51,8 @@ export interface StorageAddon {
   ingestTable(database: bigint, table: Table): void;
   /** Waits for the thread, and ignores its result. */
   closeTable(table: Table): void;
-  /** Flushes the memtables in the background. */
-  startFlush(database: bigint): void;
+  /** Flushes the memtables in the background. With `waits` 1, it returns when that is done. */
+  startFlush(database: bigint, waits: 0 | 1): void;
   /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */
   reopen(database: bigint, options: Uint8Array): void;
 }

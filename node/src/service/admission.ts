@@ -221,19 +221,19 @@ export class AdmittedCall {
     return this.#timed(verifications.wait(this.#source.peer.remoteAddress ?? "", this.#waits));
   }
 
-  /** Verifies a token. The time counts against a share unless the token has permissions. */
+  /** Verifies a token, and counts the time that this takes. */
   #verify(authorization: string | undefined): Identity {
     const { gate, verifications } = this.#shared;
     const { peer } = this.#source;
     if (!gate.isCostlyToVerify(authorization)) return gate.authenticate(authorization, peer);
     const startedMs = performance.now();
-    let isCharged = true;
+    let isUseful = false;
     try {
       const identity = gate.authenticate(authorization, peer);
-      isCharged = !gate.hasVerb(identity, null);
+      isUseful = gate.hasVerb(identity, null);
       return identity;
     } finally {
-      if (isCharged) verifications.charge(performance.now() - startedMs);
+      verifications.charge(peer.remoteAddress ?? "", performance.now() - startedMs, isUseful);
     }
   }
 

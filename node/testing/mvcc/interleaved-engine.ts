@@ -75,8 +75,8 @@ export class InterleavedEngine implements Engine {
     this.#engine.flush();
   }
 
-  suggestFlush(): void {
-    this.#engine.suggestFlush();
+  suggestFlush(waits?: boolean): void {
+    this.#engine.suggestFlush(waits);
   }
 
   approximateBytes(): number {

@@ -31,6 +31,8 @@ import { type EffectSink, failed, nextRevision, type StateView } from "./state.t
  * wait. Unlike the keys of a delete, a client can have the same ones read again and again.
  */
 export const COMPARED_KEYS_MAX = 50_000;
+/** A key counts once more for each this many bytes. */
+const BYTES_PER_COMPARED_KEY = 256;
 
 /**
  * Applies a committed transaction. It fails with RANGE_TOO_LARGE beyond its limits, CONFLICT if
@@ -103,8 +105,8 @@ class Plan {
 
   #holds(comparison: Comparison): boolean | CommandFailure {
     let keys = 0;
-    for (const { record } of rowsIn(this.#view, comparison.range)) {
-      this.#comparedKeys += 1;
+    for (const { key, record } of rowsIn(this.#view, comparison.range)) {
+      this.#comparedKeys += 1 + Math.floor(key.length / BYTES_PER_COMPARED_KEY);
       if (this.#comparedKeys > COMPARED_KEYS_MAX || !this.#budget.read()) return "RANGE_TOO_LARGE";
       keys += 1;
       if (comparison.target === "value") {

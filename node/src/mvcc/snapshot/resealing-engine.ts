@@ -123,8 +123,8 @@ export class ResealingEngine implements Engine {
     this.#engine.flush();
   }
 
-  suggestFlush(): void {
-    this.#engine.suggestFlush();
+  suggestFlush(waits?: boolean): void {
+    this.#engine.suggestFlush(waits);
   }
 
   approximateBytes(): number {

@@ -112,6 +112,9 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly idempotency: IdempotencyLimits;
 }
 
+/** After a range tombstone, a flush starts at the first of these scans, and the second waits. */
+export const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
+
 const NO_REVISION = toRevision(0);
 const FIRST_REVISION = toRevision(1);
 
@@ -151,6 +154,9 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #idempotency: PendingIdempotency;
   /** Changes so far at the latest revision. */
   #sub = 0;
+  #hasPendingTombstone = false;
+  /** Since the first range tombstone that may not be flushed yet. null: there is none. */
+  #scansSinceTombstone: number | null = null;
 
   constructor(engine: Engine, stats: StateStats, options: EffectsOptions) {
     this.#engine = engine;
@@ -233,7 +239,21 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Sees what is written, not what is pending: write first. */
   range(start: Uint8Array, end: Uint8Array): Iterable<StoredRow> {
+    this.#countScan();
     return currentRecords(this.#engine, currentRange(start, end), this.#rangeRowsMax);
+  }
+
+  /**
+   * Until a range tombstone is flushed, RocksDB steps over all rows under it in each scan that
+   * starts before them, even beyond the scan's end. One transaction can have thousands of scans.
+   */
+  #countScan(): void {
+    if (this.#scansSinceTombstone === null) return;
+    this.#scansSinceTombstone += 1;
+    const waits = this.#scansSinceTombstone === SCANS_UNTIL_FLUSH.done;
+    if (waits || this.#scansSinceTombstone === SCANS_UNTIL_FLUSH.started)
+      this.#engine.suggestFlush(waits);
+    if (waits) this.#scansSinceTombstone = null;
   }
 
   /** As `range`: sees what is written. @throws StorageError CORRUPT */
@@ -303,6 +323,7 @@ export class PendingEffects implements StateView, EffectSink {
     } else if (of.deleted === this.#pointTombstonesMax) {
       const { start, end } = currentRange(of.start, of.end);
       this.#batch.deleteRange(start, end);
+      this.#hasPendingTombstone = true;
     }
   }
 
@@ -531,6 +552,8 @@ export class PendingEffects implements StateView, EffectSink {
     this.#batch.increment(BATCHES_KEY);
     this.#batch.put(STATS_KEY, encodeStats(this.stats));
     this.#engine.write(this.#batch, options);
+    if (this.#hasPendingTombstone) this.#scansSinceTombstone ??= 0;
+    this.#hasPendingTombstone = false;
   }
 
   /** Frees what was kept for reading; call it with nothing pending. */

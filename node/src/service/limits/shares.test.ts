@@ -139,7 +139,7 @@ test("one client has only a few writes that scan a range in the log", async (t) 
 test("a transaction can't have keys compared without end", async () => {
   await using store = await open("--limits.batchOperationsMax=1000");
   const { service, greedy } = store;
-  const putAll = (names: readonly number[]) => {
+  const putAll = (names: readonly (number | string)[]) => {
     const operations = names.map((name) => {
       const [key, value] = [Buffer.from(`r/${name}`), Buffer.from("v")];
       return { type: "put", key, value, condition: { type: "none" } } as const;
@@ -151,6 +151,8 @@ test("a transaction can't have keys compared without end", async () => {
   const run = () =>
     service.transactions.run(greedy, comparingRange(4), async ({ succeeded }) => succeeded);
   assert.equal(await run(), true);
-  await putAll([-1]);
+  const condition = { type: "none" } as const;
+  await service.keys.write(greedy, { type: "delete", key: Buffer.from("r/0"), condition });
+  await putAll(["a long key counts twice".padEnd(256)]);
   await assert.rejects(run(), { code: "RANGE_TOO_LARGE" });
 });

@@ -1,17 +1,20 @@
 /**
- * Bounds the time that a node spends on tokens that are invalid or grant nothing. Anyone can send
- * them, and a long token or a public-key signature takes up to milliseconds. Once they have used
- * their share of the time, all such verifications wait here, and addresses are served round-robin.
+ * Bounds the time that a node spends on verifying tokens. Anyone can send one, and a long token or
+ * a public-key signature takes up to milliseconds. Once such tokens have used their share of the
+ * time, they wait here. Addresses are served round-robin, those without a recent failure first.
  */
+import { LRUCache } from "lru-cache";
 import { addWait, Rate, type Waits } from "./rate.ts";
 
-/** They may take this much of each second, and 10 ms at once. */
+/** Verifications may take this much of each second, and 10 ms at once. */
 const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
 
 export class VerificationQueue {
   readonly #spent = new Rate(SHARE.burstMs, () => performance.now());
   /** By address. The first one is served next. */
   readonly #waiting = new Map<string, Set<() => void>>();
+  /** Addresses whose last verified token was invalid, or granted nothing. */
+  readonly #failed = new LRUCache<string, true>({ max: 4096 });
   #isServing = false;
 
   constructor() {
@@ -23,9 +26,11 @@ export class VerificationQueue {
     return this.#isServing || this.#spent.waitMs() > 0;
   }
 
-  /** Counts the time spent on a token that is invalid or grants nothing. */
-  charge(ms: number): void {
+  /** Counts the time of a verification. @param isUseful the token grants something */
+  charge(address: string, ms: number, isUseful: boolean): void {
     this.#spent.add(ms);
+    if (isUseful) this.#failed.delete(address);
+    else this.#failed.set(address, true);
   }
 
   /** Resolves when it's the call's turn, or when the call has ended. */
@@ -44,7 +49,10 @@ export class VerificationQueue {
       setTimeout(this.#serve, waitMs);
       return;
     }
-    for (const [address, queue] of this.#waiting) {
+    const { 0: first = [], 1: last = [] } = Object.groupBy(this.#waiting, ([address]) =>
+      Number(this.#failed.has(address)),
+    );
+    for (const [address, queue] of [...first, ...last]) {
       this.#waiting.delete(address);
       const [start] = queue;
       if (start === undefined) continue;

@@ -31,8 +31,9 @@ export interface Match {
   readonly first: number;
   readonly firstSub: number;
   last: number;
+  /** Of the range's last event in the revision `first`, if that is long. */
   lastSub: number;
-  /** That part is one revision that doesn't fit in a step. */
+  /** The revision `first` doesn't fit in a step. */
   readonly isLong: boolean;
 }
 

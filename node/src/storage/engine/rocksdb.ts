@@ -292,10 +292,10 @@ export class RocksEngine implements Engine {
     }
   }
 
-  suggestFlush(): void {
+  suggestFlush(waits = false): void {
     this.#writableLog();
     try {
-      addon.storage?.startFlush(this.handle);
+      addon.storage?.startFlush(this.handle, waits ? 1 : 0);
     } catch (cause) {
       throw toStorageError(this.path, "start a flush", cause);
     }
