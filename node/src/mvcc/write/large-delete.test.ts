@@ -52,3 +52,17 @@ for (const isCompacted of [false, true]) {
     }
   });
 }
+
+test("a range tombstone is flushed once before many scans step over its rows", (t) => {
+  const engine = new MemoryEngine();
+  const flushes = t.mock.method(engine, "suggestFlush").mock;
+  const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, pointTombstonesMax: 2 });
+  const emptyDeletes = Array.from({ length: 50 }, () => deleteAll);
+  applyAll(state, ...emptyDeletes, ...putAll(KEYS), deleteAll);
+  assert.equal(flushes.callCount(), 0);
+  applyAll(state, ...emptyDeletes);
+  assert.deepEqual(
+    flushes.calls.map((call) => call.arguments),
+    [[false], [true]],
+  );
+});

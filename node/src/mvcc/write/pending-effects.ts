@@ -113,7 +113,7 @@ export interface EffectsOptions extends HistorySegmentLimits {
 }
 
 /** After a range tombstone, a flush starts at the first of these scans, and the second waits. */
-export const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
+const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
 
 const NO_REVISION = toRevision(0);
 const FIRST_REVISION = toRevision(1);
