@@ -53,6 +53,20 @@ function scansRange(command: Command): boolean {
   return [...allComparisons(command), ...deletes].some(({ range }) => range.end !== null);
 }
 
+/** Applying an operation takes about as long as writing this many bytes. */
+const OPERATION_BYTES = 512;
+/** A shorter command has too few operations to count them. */
+const SHORT_COMMAND_BYTES = 16_384;
+
+/** What a command takes of its client's window. */
+function weightOf(command: Command): number {
+  const bytes = commandBytes(command);
+  if (bytes <= SHORT_COMMAND_BYTES) return bytes;
+  if (command.type === "batch") return Math.max(bytes, command.operations.length * OPERATION_BYTES);
+  if (command.type !== "transaction") return bytes;
+  return Math.max(bytes, allOperations(command).length * OPERATION_BYTES);
+}
+
 export interface WriterPorts {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
@@ -167,7 +181,7 @@ export class IdempotentWriter {
 
   #enqueue(replica: ReplicaPort, caller: Caller, command: Command): Promise<Proposed> {
     const { identity, deadlineMs } = caller;
-    return this.#windows.run({ identity, size: commandBytes(command), deadlineMs }, (leftMs) =>
+    return this.#windows.run({ identity, size: weightOf(command), deadlineMs }, (leftMs) =>
       this.#proposeNow(replica, { ...caller, deadlineMs: leftMs }, command),
     );
   }

@@ -63,6 +63,8 @@ export function permissionsForTransaction(transaction: ClientTransaction): reado
 const PARTS_MAX = 10_000;
 /** The checks visit a part once for each level, so it counts again for every four levels. */
 const LEVELS_PER_PART = 4;
+/** Each read or delete of a range visits the earlier writes of its transaction in that range. */
+const RANGE_WRITE_PAIRS_MAX = 250_000;
 
 /**
  * Checks sizes and numbers, and that no key can be changed twice.
@@ -76,8 +78,19 @@ export function checkTransaction(transaction: ClientTransaction, limits: LimitsC
     const counted = `${parts} comparisons and operations at all levels`;
     throw new ApiError("BATCH_TOO_LARGE", `${counted} are above the limit of ${partsMax}`);
   }
+  if (parts * parts > RANGE_WRITE_PAIRS_MAX) checkPairs(transaction);
   checkLevel(transaction, limits);
   return parts;
+}
+
+/** @throws ApiError BATCH_TOO_LARGE */
+function checkPairs(transaction: ClientTransaction): void {
+  const operations = allOperations(transaction);
+  const writes = operations.filter(({ type }) => type === "put" || type === "delete").length;
+  const ranges = operations.filter((one) => "range" in one && one.range.end !== null).length;
+  if (writes * ranges <= RANGE_WRITE_PAIRS_MAX) return;
+  const counted = `${ranges} operations on ranges times ${writes} writes`;
+  throw new ApiError("BATCH_TOO_LARGE", `${counted} are above ${RANGE_WRITE_PAIRS_MAX}`);
 }
 
 /** How many of the ranges that a writing transaction compares may contain the same key. */
