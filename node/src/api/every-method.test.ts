@@ -216,15 +216,15 @@ test("a request whose headers are too large or malformed is audited on each port
     await using node = await startApis(`--audit.file=${file}`);
     await node.open(rpc[0] ?? assert.fail(), null, { headers: { large } }).end().head;
     for (const port of node.ports) {
-      for (const header of [`large: ${large}`, "no colon"]) {
+      for (const header of [`large: ${large}`, `host: a${"\r\na: b".repeat(200)}`, "no colon"]) {
         const socket = connect(port, "127.0.0.1").on("error", () => undefined);
-        socket.resume().write(`GET / HTTP/1.1\r\n${header}\r\n\r\n`);
+        socket.resume().write(`GET /none HTTP/1.1\r\nconnection: close\r\n${header}\r\n\r\n`);
         await new Promise((resolve) => socket.once("close", resolve));
       }
     }
   }
   const entries = readEntries(file).filter(({ method }) => method === "unknown");
-  const http1 = ["HEADERS_TOO_LARGE", "BAD_REQUEST"];
+  const http1 = ["HEADERS_TOO_LARGE", "HEADERS_TOO_LARGE", "BAD_REQUEST"];
   assert.deepEqual(
     entries.map(({ address, outcome }) => [address, outcome]),
     ["HEADERS_TOO_LARGE", ...http1, ...http1].map((outcome) => ["127.0.0.1", outcome]),

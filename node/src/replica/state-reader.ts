@@ -78,6 +78,8 @@ export type GetResult =
 /** A lease as the state has it. */
 export interface LeaseRow extends Omit<StoredLease, "keyBytes"> {
   readonly id: bigint;
+  /** Its end takes as long to apply as that of this many small leases. Absent if it's small. */
+  readonly weight?: number;
 }
 
 /** Reads the applied state. Consistency (ReadIndex) is the driver's business, not the reader's. */

@@ -426,7 +426,9 @@ export class AdmittedCall {
   /** Verifies a token that was sent in place of a password. @throws as `Gate.authenticate` */
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
-    if (this.#isOpen) await this.#verificationTurn(`Bearer ${token}`);
+    const turn = this.#isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
+    // Without a turn it must not yield, or many calls would pass before the first is counted.
+    if (turn !== undefined) await turn;
     if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
     const lane = gate.hasVerb(identity, null) ? clients.laneOf(identity) : queue.anonymous;

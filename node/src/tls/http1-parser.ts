@@ -10,6 +10,14 @@ const CHUNKS = { perRead: 16, bytesPerChunk: 256 } as const;
 /** Further chunks of all requests together. Parsing them takes about a tenth of the second. */
 export const EXTRA_CHUNKS_PER_SECOND = 25_000;
 
+/** The same as for HTTP/2. */
+export const HEADERS_MAX = 128;
+
+/** Such a request must be rejected, because the parser has dropped its further headers. */
+export function hasTooManyHeaders({ rawHeaders }: IncomingMessage): boolean {
+  return rawHeaders.length > 2 * HEADERS_MAX;
+}
+
 type Callback = (...args: unknown[]) => unknown;
 
 /** Replaces a callback of a socket's parser until Node frees that for another connection. */
@@ -46,6 +54,7 @@ export function abortHttp1(socket: Socket): void {
  * @param ready the event after which the server's connections have a parser
  */
 export function limitParsers(server: Server, ready: "connection" | "secureConnection"): void {
+  server.maxHeadersCount = HEADERS_MAX + 1;
   const chunks = new ChunkLimit();
   for (const event of ["request", "checkExpectation"])
     server.prependListener(event, (request: IncomingMessage) => chunks.apply(request));
@@ -68,7 +77,7 @@ class ChunkLimit {
   #extraChunks = 0;
 
   apply(request: IncomingMessage): void {
-    if (request.headers["transfer-encoding"] === undefined) return;
+    if (request.headers["transfer-encoding"] === undefined && !hasTooManyHeaders(request)) return;
     const { push, socket } = request;
     let [bytesRead, allowed] = [0, 0];
     request.push = (chunk: Buffer | null): boolean => {

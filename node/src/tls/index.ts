@@ -6,7 +6,7 @@ export {
   contextOf,
   followCertificate,
 } from "./client-certificate.ts";
-export { abortHttp1, limitParsers } from "./http1-parser.ts";
+export { abortHttp1, HEADERS_MAX, hasTooManyHeaders, limitParsers } from "./http1-parser.ts";
 export { type Certificate, describeCertificateError, secureOptions } from "./options.ts";
 export { type PeerName, readPeerName, showPeerName } from "./peer-name.ts";
 export { acceptPlaintext, awaitFirstByte } from "./plaintext.ts";

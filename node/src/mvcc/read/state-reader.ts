@@ -60,6 +60,9 @@ import { type FencedRead, ReadFence } from "./read-fence.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
+/** `StoredLease.keyBytes` of about 16 keys. */
+const KEY_BYTES_PER_WEIGHT = 4096;
+
 /** Maximum size of the values that one `getMany` returns. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -159,12 +162,9 @@ export class EngineReader implements StateReader {
   }
 
   #toLease({ key, value }: EngineRow): LeaseRow {
-    const { keyBytes: _, ...lease } = decodeRow(
-      { path: this.#engine.path, key },
-      value,
-      decodeLease,
-    );
-    return { id: leaseAt(key), ...lease };
+    const { keyBytes, ...lease } = decodeRow({ path: this.#engine.path, key }, value, decodeLease);
+    const weight = Math.floor(keyBytes / KEY_BYTES_PER_WEIGHT);
+    return { id: leaseAt(key), ...lease, ...(weight > 1 && { weight }) };
   }
 
   leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[] {

@@ -24,6 +24,8 @@ class Leader {
   hasSpace = true;
   /** In the state. */
   readonly leases = new Map<bigint, number>();
+  /** Leases with many keys. */
+  readonly large = new Set<bigint>();
   readonly proposed: Command[] = [];
   /** Called with each proposal. */
   propose: () => Promise<unknown> = () => Promise.resolve();
@@ -31,7 +33,10 @@ class Leader {
   confirm: () => void = () => undefined;
   readonly lessor = new Lessor({
     reader: {
-      lease: () => undefined,
+      lease: (id) => {
+        const row = { id, ttlMs: 1, owner: "", grantedAt: 9, idleSinceMs: null, weight: 1000 };
+        return this.large.has(id) ? row : undefined;
+      },
       leases: (from, max) =>
         [...this.leases]
           .map(([id, ttlMs]) => ({ id, ttlMs, owner: "", grantedAt: 3, idleSinceMs: null }))
@@ -190,4 +195,15 @@ test("a lease that is granted or renewed between two ticks counts from that mome
   assert.deepEqual(await leader.run(1150), []);
   assert.deepEqual(await leader.run(1250), [1n]);
   assert.deepEqual(await leader.run(1350), [2n]);
+});
+
+test("leases with many keys expire one at a time, and small ones don't wait for all", async () => {
+  const leader = new Leader();
+  for (const lease of [1n, 2n, 3n]) leader.large.add(lease);
+  leader.apply(...[1n, 2n, 3n, 4n].map((lease) => granted(lease, 100)));
+  const applied = Promise.withResolvers<void>();
+  leader.propose = () => applied.promise;
+  assert.deepEqual(await leader.run(1000), [1n, 4n]);
+  applied.resolve();
+  assert.deepEqual(await leader.run(2000), [2n, 3n]);
 });

@@ -175,14 +175,22 @@ export class Lessor {
   #end(tenure: Tenure, lease: bigint): void {
     const { term, timers } = tenure;
     const grantedAt = timers.grantedAt(lease);
-    tenure.ending += 1;
+    const row = this.#ports.reader.lease(lease);
+    const weight = row?.weight ?? 1;
+    // Other writes wait while keys are deleted, so large leases take turns with them.
+    if (weight > 1 && tenure.ending >= ENDING_MAX) {
+      timers.retry(lease);
+      return;
+    }
+    tenure.ending += weight;
     const ended = (): void => {
-      tenure.ending -= 1;
+      tenure.ending -= weight;
     };
     // Whether a failed one is in the log is unknown, so the lease can't be renewed any more.
-    const ending = this.#isGuest(lease)
-      ? this.#checkGuest(timers, { lease, grantedAt })
-      : this.#ports.propose({ type: "expireLease", lease, term, grantedAt });
+    const ending =
+      row !== undefined && isGuest(row)
+        ? this.#checkGuest(timers, { lease, grantedAt })
+        : this.#ports.propose({ type: "expireLease", lease, term, grantedAt });
     ending.then(ended, () => {
       ended();
       timers.retry(lease);

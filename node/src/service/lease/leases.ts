@@ -78,6 +78,13 @@ export class Leases {
     // Each request or stream waits with one task at most, and both are limited.
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
+  /** Other writes wait while a lease's keys are deleted. The window has about 4,000 keys. */
+  readonly #largeRevocations = new ClientWindows({
+    name: "revocations",
+    windowSize: 256,
+    overheadSize: 0,
+    waitingSizeMax: Number.POSITIVE_INFINITY,
+  });
 
   constructor(gate: Gate, { writer, limits, clients, memory, nextSlice, shards }: LeasesPorts) {
     this.#nextSlice = nextSlice;
@@ -274,7 +281,12 @@ export class Leases {
    */
   async revoke(caller: Caller, id: bigint): Promise<{ revision: number; deleted: number }> {
     const replica = await this.#authorize(caller, id);
-    const result = await replica.propose(this.#revocation(caller, id), caller.deadlineMs);
+    const [lease] = await replica.getLeases([id]);
+    const propose = (deadlineMs: number) =>
+      replica.propose(this.#revocation(caller, id), deadlineMs);
+    const result = await (lease?.weight === undefined
+      ? propose(caller.deadlineMs)
+      : this.#largeRevocations.run({ ...caller, size: lease.weight }, propose));
     if (result.type === "failed" && result.code === "CONDITION_FAILED") {
       throw this.#gate.denyLease(caller, id, NEEDS_ALL_KEYS);
     }

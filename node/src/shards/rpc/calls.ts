@@ -196,6 +196,7 @@ const lease = struct<LeaseRow>({
   grantedAt: u64,
   idleSinceMs: or(u64, null),
   span: or(intervalFormat, undefined),
+  weight: or(u64, undefined),
 });
 const result: Format<CommandResult> = {
   write: (writer, value) => {

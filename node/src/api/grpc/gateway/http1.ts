@@ -1,7 +1,7 @@
 /** HTTP/1.1 on the gRPC port: node:http parses it, under the time limits of HTTP/2 connections. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { abortHttp1, limitParsers } from "../../../tls/index.ts";
+import { abortHttp1, hasTooManyHeaders, limitParsers } from "../../../tls/index.ts";
 import {
   type ConnectionSetup,
   type RequestHeaders,
@@ -182,6 +182,12 @@ export class Http1Connection {
   }
 
   enqueue(response: ServerResponse): void {
+    if (hasTooManyHeaders(response.req)) {
+      this.#setup.onRejected("HEADERS_TOO_LARGE");
+      if (!this.isBusy) response.writeHead(431, { connection: "close" }).end();
+      abortHttp1(this.#socket);
+      return;
+    }
     const exchange = new Http1Exchange(response, this.#setup);
     const pipelined = [...this.#exchanges, exchange].slice(1);
     const text = pipelined.flatMap(({ headers }) => [...headers.values()]).join("");

@@ -12,7 +12,7 @@ import { QUEUE_MS_MAX, Scheduler } from "../../../service/limits/scheduler.ts";
 import {
   EXTRA_STREAMS_MAX,
   NOTICE_MS,
-  PROMPT_FRAMES,
+  PROMPT_ANONYMOUS_CALLS,
   STARVED_MS_MAX,
   STREAMS_MAX,
   WASTED_FRAMES_MAX,
@@ -268,7 +268,7 @@ test("floods on many connections leave time to heartbeats and to quiet clients",
   for (const { connection } of floods) connection.receive(flood);
   quiet?.connection.receive(frames.request(1));
   const opened = (): number => floods.reduce((sum, { streams }) => sum + streams.length, 0);
-  assert.ok(opened() <= QUEUE_MS_MAX / FRAME_MS + floods.length * PROMPT_FRAMES);
+  assert.ok(opened() <= QUEUE_MS_MAX / FRAME_MS + floods.length * PROMPT_ANONYMOUS_CALLS);
   assert.equal(quiet?.streams.length, 1);
   assert.match(floods.at(-2)?.goAway ?? "", /^11 too many connections/);
   assert.deepEqual([floods.at(-1)?.goAway, floods.at(-1)?.isPaused], [null, true]);

@@ -72,6 +72,8 @@ export const NOTICE_MS = 2_000;
 export const STARVED_MS_MAX = 5_000;
 /** Frames of one read that never wait, so that floods don't delay quiet clients. */
 export const PROMPT_FRAMES = 16;
+/** A connection without an identity has them only for its first calls: a login and a request. */
+export const PROMPT_ANONYMOUS_CALLS = 2;
 /** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
 
@@ -137,6 +139,7 @@ export class Connection {
   /** The IDs of the streams that have no time limit, or have waited for their client. */
   readonly #longLived = new Set<number>();
   #tooLarge: Buffer | null = null;
+  #calls = 0;
   #extraStreams = 0;
   #wastedFrames = 0;
   #wastedCalls = 0;
@@ -258,6 +261,10 @@ export class Connection {
     this.#control(frameTypes.goAway, Buffer.concat([words, Buffer.from(reason)]));
   }
 
+  get #promptFrames(): number {
+    return this.isAuthenticated || this.#calls < PROMPT_ANONYMOUS_CALLS ? PROMPT_FRAMES : 0;
+  }
+
   /** Returns false if the rest has to wait. */
   #readFrames(): boolean {
     const { frameQueue } = this.#setup;
@@ -266,10 +273,13 @@ export class Connection {
         if (!this.#frames.readPreface()) return true;
         this.#phase = "settings";
       }
-      for (let count = 0; count < PROMPT_FRAMES || frameQueue.hasTime || this.#frames.isEmpty; ) {
+      for (
+        let count = 0;
+        count < this.#promptFrames || frameQueue.hasTime || this.#frames.isEmpty;
+      ) {
         const frame = this.#frames.next();
         if (frame === null) return true;
-        count += frameQueue.countFrame(frame);
+        count += frameQueue.countFrame(frame, this.isAuthenticated);
         this.#take(frame);
         this.#sender.checkBacklog();
       }
@@ -335,6 +345,7 @@ export class Connection {
 
   #open(streamId: number, endsStream: boolean, fields: HeaderBlock["fields"]): void {
     this.#lastStreamId = streamId;
+    this.#calls += 1;
     this.#wastedFrames = Math.max(0, this.#wastedFrames - 1);
     const headers = fields === null ? noHeaders : this.#toHeaders(fields);
     const isFull =

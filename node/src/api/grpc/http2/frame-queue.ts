@@ -10,6 +10,8 @@ import { type Frame, frameTypes } from "./frames.ts";
 export const FRAME_MS: number = 10 / 1024;
 /** Decoding this many bytes of headers can take as long as a frame. */
 const HEADER_BYTES_PER_FRAME = 256;
+/** Rejecting a call, or evicting another for it, takes as long as this many frames. */
+const REJECTION_FRAMES = 7;
 /** Unauthenticated connections that can wait. Each holds up to three reads of 64 KiB. */
 export const WAITING_ANONYMOUS_MAX = 256;
 
@@ -27,10 +29,11 @@ export class FrameQueue {
   }
 
   /** Charges a frame to the time slice. Returns the number of ordinary frames that it equals. */
-  countFrame({ type, payload }: Frame): number {
+  countFrame({ type, payload }: Frame, isAuthenticated: boolean): number {
     const isHeaders = type === frameTypes.headers || type === frameTypes.continuation;
     const frames = isHeaders ? 1 + Math.floor(payload.length / HEADER_BYTES_PER_FRAME) : 1;
-    this.#tasks.charge(frames * FRAME_MS);
+    const isRejectable = type === frameTypes.headers && !isAuthenticated;
+    this.#tasks.charge((frames + (isRejectable ? REJECTION_FRAMES : 0)) * FRAME_MS);
     return frames;
   }
 

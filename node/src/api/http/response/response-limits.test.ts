@@ -15,6 +15,7 @@ const identity = { issuer: "", subject: "reader" };
 /** A call of its own for each response. */
 function callOf(socket: Socket, { responses }: MemoryBudget) {
   const admitted = {
+    owner: identity,
     holdRequest: () => undefined,
     holdResponse: (bytes: number) => responses.reserve(identity, bytes),
     releaseResponse: (bytes = 0) => responses.release(identity, bytes),

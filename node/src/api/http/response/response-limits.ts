@@ -7,7 +7,7 @@
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type AdmittedCall, ApiError } from "../../../service/index.ts";
-import { abortHttp1 } from "../../../tls/index.ts";
+import { abortHttp1, HEADERS_MAX, hasTooManyHeaders } from "../../../tls/index.ts";
 
 /** Responses up to this are bounded by the number of connections alone. */
 const SMALL_BYTES = 65_536;
@@ -15,12 +15,12 @@ const SMALL_BYTES = 65_536;
 const EXCHANGE_BYTES = 8192;
 /** Memory of a header's name or value, beside its text. */
 const HEADER_STRING_BYTES = 48;
-/** The same as for HTTP/2. */
-const HEADERS_MAX = 128;
 /** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
 /** Further ones, which are rejected. A single read can have thousands. */
 const REJECTED_AHEAD_MAX = 48;
+/** For all clients without permissions. Each of their connections could send 64 at once. */
+const ANONYMOUS_AHEAD_PER_SECOND = 1000;
 /** 64 KiB a second. Else a client that sends a byte now and then could keep a response waiting. */
 const SLOWEST_BYTES_PER_MS = 64;
 
@@ -33,7 +33,10 @@ interface Closing {
 
 interface Requester {
   readonly socket: Socket;
-  readonly admitted: Pick<AdmittedCall, "holdRequest" | "holdResponse" | "releaseResponse">;
+  readonly admitted: Pick<
+    AdmittedCall,
+    "owner" | "holdRequest" | "holdResponse" | "releaseResponse"
+  >;
 }
 
 /** Memory that is reserved until a client has read its response. */
@@ -52,6 +55,8 @@ interface ConnectionState {
 export class ResponseLimits {
   readonly #graceMs: number;
   readonly #connections = new WeakMap<Socket, ConnectionState>();
+  /** Pipelined requests of clients without permissions, in the current second. */
+  #anonymous = { second: 0, requests: 0 };
 
   /** @param graceMs the time to read a large response, in addition to a second for each 64 KiB */
   constructor(graceMs: number) {
@@ -73,6 +78,7 @@ export class ResponseLimits {
     );
     const isPipelined = response.socket === null;
     try {
+      if (isPipelined && requester.admitted.owner === null) this.#countAnonymous();
       if (isPipelined || bytes > EXCHANGE_BYTES)
         this.#reserve(requester, response, EXCHANGE_BYTES + bytes);
       // Its handler keeps the headers, even after the client has left.
@@ -81,7 +87,7 @@ export class ResponseLimits {
       if (isPipelined) abortHttp1(socket);
       throw error;
     }
-    if (rawHeaders.length > 2 * HEADERS_MAX)
+    if (hasTooManyHeaders(response.req))
       throw new ApiError("HEADERS_TOO_LARGE", `the request has more than ${HEADERS_MAX} headers`);
     if (!isPipelined) return;
     const state = this.#stateOf(socket);
@@ -109,6 +115,15 @@ export class ResponseLimits {
     const timeoutMs = this.#graceMs + unreadBytes / SLOWEST_BYTES_PER_MS;
     const unread = this.#reserve(requester, response, bytes);
     unread.timeout = setTimeout(() => socket.destroy(), timeoutMs).unref();
+  }
+
+  /** @throws ApiError OVERLOADED */
+  #countAnonymous(): void {
+    const second = Math.floor(performance.now() / 1000);
+    if (second !== this.#anonymous.second) this.#anonymous = { second, requests: 0 };
+    this.#anonymous.requests += 1;
+    if (this.#anonymous.requests <= ANONYMOUS_AHEAD_PER_SECOND) return;
+    throw new ApiError("OVERLOADED", "too many requests without permissions are pipelined");
   }
 
   #reserve({ socket, admitted }: Requester, response: Closing, bytes: number): Unread {
