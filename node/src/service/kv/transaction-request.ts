@@ -64,7 +64,7 @@ const PARTS_MAX = 10_000;
 /** The checks visit a part once for each level, so it counts again for every four levels. */
 const LEVELS_PER_PART = 4;
 /** Each read or delete of a range visits the earlier writes of its transaction in that range. */
-const RANGE_WRITE_PAIRS_MAX = 250_000;
+const RANGE_WRITE_PAIRS_MAX = 65_536;
 
 /**
  * Checks sizes and numbers, and that no key can be changed twice.

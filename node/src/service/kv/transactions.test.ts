@@ -567,10 +567,10 @@ test("a value that a put keeps counts against the memory budget until it's writt
 
 test("a transaction can't have both many writes and many operations on ranges", async () => {
   await using store = await open("--limits.batchOperationsMax=2000");
-  const writes = Array.from({ length: 500 }, (_, at) => remove(one(`a/${at}`)));
+  const writes = Array.from({ length: 256 }, (_, at) => remove(one(`a/${at}`)));
   const reads = (length: number) => Array.from({ length }, () => read(under("a")));
-  await store.run({ success: writes, failure: reads(500) });
-  await assert.rejects(store.run({ success: [...writes, ...reads(501)] }), {
+  await store.run({ success: writes, failure: reads(256) });
+  await assert.rejects(store.run({ success: [...writes, ...reads(257)] }), {
     code: "BATCH_TOO_LARGE",
   });
 });
